@@ -23,22 +23,22 @@ def _call(function: str, *arguments: int | bytes) -> int:
 
 
 def pidfd_open(pid: int, flags: int = 0) -> int:
-    """See `os.pidfd_open`."""
+    """Return a file descriptor that refers to a process, like `os.pidfd_open`."""
     return _call("syscall", _PIDFD_OPEN, pid, flags)
 
 
 def pidfd_send_signal(descriptor: int, number: int) -> None:
-    """See `signal.pidfd_send_signal`."""
+    """Send a signal to the process of a pidfd, like `signal.pidfd_send_signal`."""
     _call("syscall", _PIDFD_SEND_SIGNAL, descriptor, number, 0, 0)
 
 
 def memfd_create(name: str, flags: int = _MFD_CLOEXEC) -> int:
-    """See `os.memfd_create`."""
+    """Create an anonymous in-memory file, like `os.memfd_create`."""
     return _call("memfd_create", os.fsencode(name), flags)
 
 
 def add_missing_calls() -> None:
-    """Add the calls to the modules `os` and `signal`."""
+    """Patch the pidfd and memfd functions into the `os` and `signal` modules."""
     vars(os).update(pidfd_open=pidfd_open, memfd_create=memfd_create, P_PIDFD=_P_PIDFD)
     # `signal` is slow to import, and copies all names from `_signal` when it is.
     for module in filter(None, (__import__("_signal"), sys.modules.get("signal"))):

@@ -19,7 +19,7 @@ TIME_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
 
 
 class Certificate(NamedTuple):
-    """What Quorate needs to know about a certificate. Times are in UTC."""
+    """The public key hash, validity period (UTC) and subject alternative names of an X.509 certificate."""
 
     key_hash: str
     """The SHA-256 of the public key, in hexadecimal."""
@@ -44,7 +44,7 @@ class Certificate(NamedTuple):
 
 
 def load_library() -> None:
-    """Import the library now, so that no later call waits for it."""
+    """Import `cryptography.x509` now, so that no later call waits for the slow import."""
     importlib.import_module("cryptography.x509")
 
 

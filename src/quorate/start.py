@@ -57,7 +57,7 @@ def main() -> None:
 
 
 def status_text(argv: list[str]) -> str:
-    """Return the output of a status command. On "" or an exception, the full CLI must run instead."""
+    """Fetch a status command's output from the local daemon. Return "", or raise, if the full CLI must run."""
     as_json = argv[-1:] == ["--json"]
     path = PATHS.get(" ".join(argv[:-1] if as_json else argv))
     if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:
@@ -114,7 +114,6 @@ def _terminal_width() -> int:
 
 
 def _shows_unicode() -> bool:
-    """Return True if standard output can show every character, so that none must be replaced."""
     from _locale import getencoding  # `locale` loads slowly
 
     return (sys.stdout.encoding, getencoding()) == ("utf-8", "UTF-8")

@@ -50,7 +50,7 @@ class RollingMinimum:
 
     @property
     def value(self) -> float | None:
-        """The lowest value. None if there was no value yet."""
+        """The minimum of the recent values, or None if none was recorded yet."""
         found = min(self._current, self._previous)
         return found if found < math.inf else None
 
@@ -78,7 +78,7 @@ class Measurements(MutableState):
     """The shortest time, in seconds, for which the lease of this node was still valid."""
 
     def count_failovers(self, cause: IncidentCause, groups: int, durations: PhaseDurations) -> None:
-        """Count the failovers of an incident that this node has recorded, and the phases that occurred."""
+        """Add an incident's number of failed-over groups and its phase durations to the metrics."""
         self.failovers[cause] += groups
         for phase, known in self.phases.items():
             if duration_ms := getattr(durations, f"{phase}_ms"):

@@ -33,15 +33,14 @@ if TYPE_CHECKING:
     from typing_extensions import Buffer
 
 TIMEOUT_S: Final = 25.0
-"""Overall timeout for one delivery, in seconds."""
 MAX_CHARACTERS: Final = 300
-"""Maximum number of characters of a response or of program output that an error message quotes."""
+"""Maximum length of an error message that quotes a response or a program's output."""
 MAX_BYTES: Final = 65_536
 """Maximum number of bytes read from a mail server or webhook, or kept of a program's output."""
 
 
 class RealAlertSender:
-    """Delivers alerts from this machine."""
+    """Delivers alerts from this machine by email, webhook or command."""
 
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
         """Deliver an alert. Return the error message, or an empty string on success."""
@@ -101,8 +100,6 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
 
 
 class _LimitedReader(io.RawIOBase):
-    """Reads at most `MAX_BYTES` from a socket, until the deadline `deadline_s`."""
-
     def __init__(self, connection: socket.socket, deadline_s: float) -> None:
         self._connection, self._deadline_s, self._left_bytes = connection, deadline_s, MAX_BYTES
 
@@ -126,7 +123,6 @@ class _LimitedReader(io.RawIOBase):
 
 
 def _parse_server(text: str) -> tuple[str, int]:
-    """Return the host and port of a mail server. The default port is 25."""
     parts = urlsplit(f"//{text or 'localhost'}")
     return parts.hostname or "localhost", parts.port or 25
 
@@ -154,7 +150,6 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
 
 
 async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
-    """Run the receiver's command as its user, with the alert as JSON on stdin."""
     try:
         account = pwd.getpwnam(receiver.user)
     except KeyError:
@@ -185,6 +180,5 @@ def _with_detail(what: str, detail: str) -> str:
 
 
 def _sanitize(text: str, secrets: Mapping[str, str]) -> str:
-    """Mask the secrets in a text, and truncate it to one short line."""
     text = SecretMask(secret_parts(list(secrets.values()))).mask(text)
     return " ".join(text.split())[:MAX_CHARACTERS]

@@ -1,8 +1,7 @@
 """Write and read backup files, and prune old scheduled backups.
 
-Writes are atomic: the data go to a temporary file in the target directory, which is fsynced, read back, verified and
-then renamed (`files.paths`). So a file with a backup's name is always complete, and an existing backup stays until its
-replacement is.
+Writes are atomic: a temporary file is fsynced, read back, verified and then renamed (`files.paths`). So a file with a
+backup's name is always complete.
 """
 
 from __future__ import annotations
@@ -22,20 +21,14 @@ MAX_SIZE_BYTES: Final = 512 << 20
 
 
 def backup_name(manifest: BackupManifest) -> str:
-    """Return the file name for a new backup, built from cluster name, time and revision.
-
-    The names of one cluster's backups sort chronologically.
-    """
+    """Return a backup's file name from cluster name, time and revision. The names sort chronologically."""
     cluster = re.sub(r"[^A-Za-z0-9-]+", "_", manifest.cluster_name) or "cluster"
     at = re.sub(r"[^0-9TZ]", "", manifest.at.partition(".")[0]) + "Z"
     return f"quorate-{cluster}-{at}-r{manifest.generation}.{manifest.revision}{SUFFIX}"
 
 
 def target_problems(target: Path) -> list[Problem]:
-    """Return the reasons why no backup can be written to the target.
-
-    The command checks the target before it sends a request to the cluster (DB-11).
-    """
+    """Check that a backup can be written to `target`. Return the problems, or an empty list (DB-11)."""
     directory = target if target.is_dir() else target.parent
     if not directory.is_dir():
         return [error("backup_folder_missing", where=str(target), folder=directory)]
@@ -47,10 +40,7 @@ def target_problems(target: Path) -> list[Problem]:
 
 
 def write_backup(target: Path, manifest: BackupManifest, data: bytes) -> Path:
-    """Write a backup to the target, and return the path of its file.
-
-    Raises Refused. After an error no incomplete file remains.
-    """
+    """Write a backup to a file or directory, and return its path. Raises Refused, leaving no partial file."""
     problems = target_problems(target)
     if problems:
         raise Refused(problems)
@@ -90,11 +80,10 @@ def scheduled_name(manifest: BackupManifest) -> str:
 
 
 def remove_old_backups(directory: Path, cluster_id: str, keep: int, now_s: float) -> tuple[Path, ...]:
-    """Keep the newest `keep` scheduled backups, and remove older ones and old partial files. Raises OSError.
+    """Delete all but the newest `keep` scheduled backups, and stale partial files. Return the deleted paths.
 
-    Return the paths of the removed files. Only files whose whole name has the form of a scheduled backup of this
-    cluster are removed, so the backups of an operator stay. The backups with the highest revisions are kept, because
-    the clocks of several nodes may differ.
+    Manual backups and those of other clusters are never deleted. Backups are ordered by revision, because the nodes'
+    clocks may differ. Raises OSError.
     """
     own = re.compile(rf"quorate-scheduled-{re.escape(cluster_id)}-[0-9T]+Z-r(\d+)\.(\d+)\.tar")
     partial = re.compile(rf"\.{own.pattern}\.[0-9a-f]+\.partial")

@@ -43,20 +43,20 @@ def contexts_directory() -> Path:
 
 
 def save_context(context: ClientContext) -> Path:
-    """Save a context for this user. Return its directory, which also holds the PEM files."""
+    """Save a client context in the user's configuration directory, and return the context's directory."""
     directory = contexts_directory() / safe_file_name(context.cluster)
     write_context(directory, context)
     return directory
 
 
 def write_context(directory: Path, context: ClientContext) -> None:
-    """Write or replace the files of a context, readable only by their owner."""
+    """Write a client context's certificates, key and settings to files that only their owner can read."""
     with _open_directory(directory, new=False) as (_, opened):
         write_files(opened, context)
 
 
 def write_files(directory: int, context: ClientContext) -> None:
-    """Write the files of a context into an open directory."""
+    """Write a client context's files into the directory with the file descriptor `directory`."""
     contents = (context.certificate.encode(), context.key.encode(), context.authority.encode(), encode(context))
     for name, content in zip(FILES, contents, strict=True):
         write_file(directory, name, content)

@@ -26,10 +26,9 @@ MAX_KEYRING_BYTES: Final = 1 << 16
 
 
 class Keyring:
-    """Encrypts and decrypts secrets with the keys of a file or text.
+    """Encrypts and decrypts secret properties with keys that are re-read on every use.
 
-    Each line contains one key, in the form `NAME HEXADECIMAL`, and the newest key is last. The keys are read again at
-    each use.
+    The key file has one key per line, as `NAME HEX`, the newest last.
     """
 
     def __init__(self, read: Callable[[], bytes]) -> None:
@@ -54,10 +53,7 @@ class Keyring:
             raise CannotDecrypt("it has no value") from problem
 
     def derived_keys(self) -> list[bytes]:
-        """Return the keys for checkpoints, the newest first. Raises CannotDecrypt.
-
-        Each key for checkpoints is derived from one key for secrets.
-        """
+        """Derive a checkpoint encryption key from each key; return them newest first. Raises CannotDecrypt."""
         return [derive_key(key) for _, key in reversed(self._keys())]
 
     def check(self) -> None:
@@ -87,7 +83,7 @@ def read_keyring_text(text: str) -> Keyring:
 
 
 def new_key() -> bytes:
-    """Generate a random key, as a keyring line."""
+    """Generate a random AES key, and return it as a key file line: `NAME HEX`."""
     return f"{os.urandom(4).hex()} {os.urandom(KEY_BYTES).hex()}\n".encode()
 
 
@@ -110,7 +106,7 @@ def new_key_parameters() -> ScryptParameters:
 
 
 def derive_key(secret: bytes) -> bytes:
-    """Derive the checkpoint key from a secrets key, with HKDF."""
+    """Derive the key that encrypts checkpoints from a keyring key, with HKDF."""
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
@@ -126,7 +122,7 @@ def seal(key: bytes, data: bytes, purpose: str) -> bytes:
 
 
 def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
-    """Decrypt the output of `seal`. Raises CannotDecrypt."""
+    """Decrypt AES-GCM nonce and ciphertext, with `purpose` as associated data. Raises CannotDecrypt."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -137,5 +133,5 @@ def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
 
 
 def keyed_digest(key: bytes, data: bytes) -> str:
-    """Return an HMAC-SHA256 of the data, which reveals nothing about them without the key."""
+    """Return the HMAC-SHA256 of `data`, in hex."""
     return hmac.new(key, b"digest" + data, "sha256").hexdigest()

@@ -24,7 +24,7 @@ from quorate.runtime.proxy import Proxy
 CLOUD_AGENTS: Final = frozenset(
     f"fence_{one}" for one in ("aliyun", "aws", "azure_arm", "gce", "ibm_powervs", "ibm_vpc")
 )
-"""Agents that get the proxy settings. The others talk to on-site devices, and must not depend on a proxy."""
+"""Fence agents that get the proxy settings. Those of on-site devices must not depend on a proxy."""
 MAX_REPORTED_CHARACTERS: Final = 400
 """Maximum number of trailing characters of an agent's output in a report."""
 MAX_OUTPUT_BYTES: Final = 1 << 16
@@ -81,10 +81,7 @@ def _quote(value: str) -> str:
 
 
 def output_tail(printed: bytes, inputs: Mapping[str, str]) -> str:
-    """Return the tail of an agent's output as one line, with its parameter values masked.
-
-    Agents print their parameters, and any of them can be a secret.
-    """
+    """Return the tail of a fence agent's output as one line, masking its parameters, which may be secret."""
     values = [value for name, value in inputs.items() if name not in RESERVED]
     text = complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
     return " ".join(SecretMask(secret_parts(values)).mask(text).split())[-MAX_REPORTED_CHARACTERS:]

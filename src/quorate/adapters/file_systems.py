@@ -100,9 +100,9 @@ def device_number(device: str) -> int:
 
 
 def is_released(device: str) -> bool:
-    """Return True if nothing on this machine uses the device or network file system, or if the device has disappeared.
+    """Return True if this machine no longer uses the device or network file system. Raises OSError.
 
-    Raises OSError for other problems.
+    A device that has disappeared counts as released.
     """
     if is_network_source(device):
         return not is_mounted_anywhere(device)
@@ -155,9 +155,9 @@ def has_failed(mount: Mount) -> bool:
 
 
 def shut_down(mount: Mount, *, flush: bool = False) -> None:
-    """Shut down a file system: later accesses fail, and nothing more is written. Raises OSError.
+    """Shut down an ext4 or XFS file system by ioctl, so that all further I/O fails. Raises OSError.
 
-    With `flush`, flush dirty data first.
+    With `flush`, write dirty data first.
     """
     if mount.type not in CAN_BE_SHUT_DOWN:
         raise OSError(errno.ENOTSUP, f"the kernel cannot shut down {mount.type}")
@@ -182,7 +182,7 @@ def shut_down(mount: Mount, *, flush: bool = False) -> None:
 
 
 def shut_down_at(directory: int, *, flush: bool = False) -> None:
-    """Like `shut_down`, but for an open directory descriptor. Raises OSError."""
+    """Shut down the ext4 or XFS file system of an open directory, so that all I/O fails. Raises OSError."""
     fcntl.ioctl(directory, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if flush else _WRITE_NOTHING))
 
 
@@ -273,14 +273,14 @@ def _record(mount: Mount) -> None:
 
 
 def was_shut_down(mount: Mount) -> bool:
-    """Return True if this node has shut this mount down."""
+    """Return True if a marker file records that this mount's file system was shut down by ioctl."""
     with contextlib.suppress(FileNotFoundError):
         return str(mount.mount_id) in _record_path(mount.device).read_text().split()
     return False
 
 
 def clear_shutdown_markers(number: int) -> None:
-    """Clear the shutdown markers of a device before it is mounted again."""
+    """Delete the marker files that record a shutdown of the device's file system. Call it before a mount."""
     _record_path(number).unlink(missing_ok=True)
     _proof_path(number).unlink(missing_ok=True)
 
@@ -290,13 +290,12 @@ def _proof_path(number: int) -> Path:
 
 
 def force_release(device: str, number: int) -> int:
-    """Stop all writes from this node to a device.
+    """Stop all writes from this node to a block device, in a forked child. Raises OSError if the fork fails.
 
-    Return -1 if that is already proven. Otherwise return the pidfd of a child that works on it, and call again when the
-    child exits. Raises OSError if the fork fails.
+    Return -1 if an earlier child has already succeeded. Otherwise return the child's pidfd; call again when it exits.
     """
     mounts = mounts_of_device(device, number)
-    # A file system that was mounted after the proof makes the proof invalid.
+    # The marker is void if the file system was mounted again after it was written.
     if _proof_path(number).exists() and all(was_shut_down(mount) for mount in mounts):
         return -1
     child = os.fork()
@@ -306,7 +305,10 @@ def force_release(device: str, number: int) -> int:
 
 
 def force_release_network(source: str) -> int:
-    """Stop all use of a network file system on this node. Returns and raises like `force_release`."""
+    """Kill the users of a network file system and unmount it, in a forked child. Raises OSError.
+
+    Return -1 if it is no longer mounted. Otherwise return the child's pidfd; call again when it exits.
+    """
     if is_released(source):
         return -1
     child = os.fork()
@@ -331,7 +333,7 @@ def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
 
 
 def _unmount_later(mounts: list[Mount]) -> None:
-    """Unmount in a forked child, which returns through the caller's exit path."""
+    """Retry the unmounts in a forked child. The child returns too, so the caller must exit right afterwards."""
     if os.fork() == 0:
         for _ in range(UNMOUNT_TRIES):
             if not unmount_all([mount for mount in all_mounts() if _identity(mount) in map(_identity, mounts)]):
@@ -344,7 +346,7 @@ def _identity(mount: Mount) -> tuple[int, int]:
 
 
 def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
-    """Shut down the file system and flush its device. On success, create the proof marker."""
+    """Shut down the file system, flush its device and exit. On success, create the release marker file."""
     try:
         with contextlib.suppress(OSError):
             # This process can hang on unresponsive storage, so it must not hold its parent's sockets.
@@ -353,10 +355,10 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
             for mount in mounts:
                 if mount.type in CAN_BE_SHUT_DOWN:
                     shut_down(mount)
-                else:  # unmounting writes, but the group starts elsewhere only after the proof
+                else:  # unmounting writes, but the group starts elsewhere only after the release
                     _kill_and_unmount([mount])
-            # On Linux 6.1, unmounting ext4 writes the superblock even after a shutdown. So unmount before the proof,
-            # unless the mount is busy or a submount could hang.
+            # On Linux 6.1, unmounting ext4 writes the superblock even after a shutdown. So unmount before creating the
+            # release marker, unless the mount is busy or a submount could hang.
             left = mounts_of_device(device, number)  # the shutdown has changed their options
             if len(with_submounts(left)) == len(left):
                 unmount_all([mount for mount in left if _identity(mount) in map(_identity, mounts)])

@@ -100,8 +100,6 @@ def _walk_tree(root: Path) -> Iterator[_Found]:
 
 
 class _Walk:
-    """One traversal of a tree, sorted by path."""
-
     def __init__(self) -> None:
         self._left_bytes = MAX_CHECKPOINT_KIB << 10
         """Remaining byte budget for names and paths."""
@@ -145,14 +143,12 @@ def _open_directory(directory: int, name: str, depth: int = 0) -> int:
 
 
 def _names(opened: int) -> Iterator[str]:
-    """Yield the names in a directory. Tolerates concurrent removals."""
     with os.scandir(opened) as entries:
         for entry in entries:
             yield entry.name
 
 
 def _is_temporary(name: str) -> bool:
-    """Return True if the name is that of a `_private_directory`."""
     return name.startswith(".quorate-") and name.endswith(".partial")
 
 
@@ -308,7 +304,6 @@ def _private_directory(directory: int) -> Iterator[int]:
 
 
 def _set_attributes(descriptor: int, entry: FileEntry) -> None:
-    """Set the owner, xattrs and mode of an open file or directory."""
     with contextlib.suppress(PermissionError):
         os.fchown(descriptor, entry.user, entry.group)
     for name, value in entry.attributes.items():

@@ -41,7 +41,7 @@ def processes() -> Iterator[Path]:
 
 
 def signal_user_namespaces(source: str, number: int, signal_number: int) -> list[str]:
-    """Signal processes in unprivileged mount namespaces that have the file system. Return their names.
+    """Signal processes whose unprivileged mount namespace still mounts the file system. Return their names.
 
     Call it only after the unmount, which propagates to all non-private mounts. `number` is the device number, and is
     ignored for a network file system. Root's namespaces are skipped, because they belong to system services.
@@ -60,7 +60,7 @@ def signal_user_namespaces(source: str, number: int, signal_number: int) -> list
 
 
 def list_suspects(source: str, number: int) -> list[str]:
-    """List the processes that may keep the file system busy, with reasons. Certain ones come first."""
+    """Describe each process that may keep the file system busy, and why. Confirmed holders come first."""
     named = []
     for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == IN_SOCKET):
         with contextlib.suppress(OSError):  # the process has exited
@@ -69,10 +69,10 @@ def list_suspects(source: str, number: int) -> list[str]:
 
 
 def kill_user_suspects(source: str, number: int) -> list[str]:
-    """Kill unprivileged processes that hold a hidden reference to the file system. Return their names.
+    """Kill unprivileged processes that keep the file system busy by mmap or a queued fd. Return their names.
 
-    A descriptor queued in a socket counts only if it stays there, and if no process is known to use the file system.
-    Services are never killed for that, because anybody can send them a descriptor.
+    A file descriptor queued in a Unix socket is a reason only if it stays there and no other holder is known. System
+    services are never killed for it, because anybody can send them one.
     """
     found, named = _suspects(source, number), list[str]()
     chosen = IN_SOCKET if set(found.values()) == {IN_SOCKET} else IN_MEMORY

@@ -64,12 +64,12 @@ def create_ca(common_name: str) -> CertificateAndKey:
 
 
 def derive_ca(seed: bytes, common_name: str) -> CertificateAndKey:
-    """Derive a resource's CA from a seed. The same 32 random bytes give the same key on every node."""
+    """Derive the CA of a replicated resource from a 32-byte seed, so that every node gets the same key."""
     return _self_sign(_derive_key(seed), common_name, UNLIMITED_VALIDITY)
 
 
 def derive_replica_certificate(ca: CertificateAndKey, seed: bytes, common_name: str, node: str) -> CertificateAndKey:
-    """Derive the server and client certificate, and the key, of one node's replica."""
+    """Derive from a seed the key and the TLS server and client certificate of a resource's replica on `node`."""
     key, usage = _derive_key(seed), [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(node, NameOID.COMMON_NAME, common_name)
     return CertificateAndKey(_sign_leaf(ca, key.public_key(), subject, UNLIMITED_VALIDITY, usage, None), _key_pem(key))
@@ -158,7 +158,7 @@ def sign_node(
 
 
 def sign_cluster(ca: CertificateAndKey, key: bytes, host_names: Iterable[str]) -> bytes:
-    """Issue the server certificate for the cluster's own address, valid for `host_names`.
+    """Issue the server certificate for the cluster's virtual IP, valid for `host_names`.
 
     It does not allow client authentication, so etcd does not accept it.
     """
@@ -199,7 +199,7 @@ def matches_key(certificate: bytes, key: bytes) -> bool:
 
 
 def write_files(directory: Path, contents: Mapping[str, bytes]) -> None:
-    """Write certificates and keys into their own directory, and fsync them. Keys get mode 0600."""
+    """Write certificates and keys into `directory`, creating it, and fsync them. Keys get mode 0600."""
     create_directory(directory, 0o700)
     for name, content in contents.items():
         mode = 0o600 if name.endswith(".key") else 0o644

@@ -112,10 +112,7 @@ class CgroupV1:
         return group
 
     def limit_memory(self, group: Path, max_bytes: int) -> None:
-        """Write the limits of memory and swap.
-
-        With a swappiness of 0, the group swaps nothing when it reaches its limit.
-        """
+        """Set a cgroup's memory limit, and disallow swap."""
         (group / "memory.swappiness").write_text("0")
         (group / "memory.limit_in_bytes").write_text(str(max_bytes))
         if (group / "memory.memsw.limit_in_bytes").exists():  # limit of memory and swap together

@@ -30,7 +30,7 @@ RETRY_PAUSE_S: Final = 0.1
 
 
 def take_down_in_child(minor: int) -> int:
-    """Run `take_down` in a child process. Returns like `file_systems.force_release`."""
+    """Take a DRBD device down in a forked child. Return the child's pidfd, or -1 if it is already down."""
     if drbd.is_stopped(minor):
         return -1
     child = os.fork()
@@ -47,7 +47,7 @@ def take_down_in_child(minor: int) -> int:
 
 
 def take_down(minor: int) -> None:
-    """Take a device down. If it is busy, kill its users and fail all further I/O. Raises OSError.
+    """Take a DRBD device down. If it is busy, kill its users and fail all further I/O. Raises OSError.
 
     A busy device stays in the kernel, diskless. Call this again when it is free.
     """
@@ -113,7 +113,10 @@ def _kill_users(number: int) -> None:
 
 
 def uses_device(process: Path, number: int) -> bool:
-    """Return True if a process has the device or one of its files open. Other files may be on a server that hangs."""
+    """Return True if a process has the DRBD device, or a file on it, open or mapped.
+
+    This never calls stat on open files, because they may be on a hung file server.
+    """
     major, minor = os.major(number), os.minor(number)
     if b" %02x:%02x " % (major, minor) in (process / "maps").read_bytes():
         return True

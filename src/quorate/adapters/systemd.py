@@ -91,7 +91,10 @@ def is_running() -> bool:
 
 
 async def show(unit: str, *properties: str) -> dict[str, str]:
-    """Return these properties of a unit. A property with several values has a line for each. Raises SystemdFailed."""
+    """Return unit properties from `systemctl show`. Multiple values are joined by newlines.
+
+    Raises SystemdFailed.
+    """
     try:
         async with asyncio.timeout(RESPONSE_TIMEOUT_S):
             output = await _systemctl("show", f"--property={','.join(properties)}", "--", unit)
@@ -142,7 +145,7 @@ def _slice_group(name: str) -> str:
 
 
 async def start_units(*units: str) -> None:
-    """Start units together, and wait until systemd has finished their start. Raises SystemdFailed."""
+    """Start systemd units together, and wait for their start jobs. Raises SystemdFailed."""
     await _systemctl("start", "--", *units, timeout_s=JOB_TIMEOUT_S)
 
 

@@ -73,10 +73,10 @@ from quorate.wire.request_body import receive_body
 log = logging.getLogger("quorate.api")
 
 NODE_QUERY_TIMEOUT_S: Final = 2.0
-"""Timeout for one node's part of a response, in seconds."""
+"""Timeout in seconds for querying another node while handling a request."""
 
 IF_PREVIEW_TIMEOUT_S: Final = 15.0
-"""How long a change may wait for a worker. Clients time out after 20 s and do not expect the change after that."""
+"""Timeout for recomputing the preview for `if_preview`. Clients give up after 20 s and expect no change."""
 
 MAX_SIMULTANEOUS_JOINS: Final = 4
 REFUSED_JOIN_PAUSE_S: Final = 0.1
@@ -87,7 +87,6 @@ MAX_URL_BYTES: Final = 16 << 10
 """Maximum size of path plus query. The longest reason takes 12,000 bytes when percent-encoded."""
 
 MAX_LOGGED_CHARACTERS: Final = 400
-"""Maximum length of the log line for a rejected request."""
 
 _NO_STORE: Final = {"cache-control": "no-store"}
 
@@ -203,7 +202,6 @@ def _text_width(context: EventContext, route: Route, request: Request) -> int | 
 async def _respond_in_worker(
     context: EventContext, route: Route, request: Request, data: bytes, text_width: int | None
 ) -> Response:
-    """Handle the request in a worker. The daemon neither parses the body nor encodes the response."""
     caller = caller_of(request)
     raw = RawRequest(ROUTES.index(route), caller, request.path_params, dict(request.query_params), data, text_width)
     content = await _worker_for(route, caller, context).run(respond, worker_context(context), raw)
@@ -213,7 +211,7 @@ async def _respond_in_worker(
 
 
 def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
-    """Choose a worker so that slow jobs do not delay previews, which a change may be waiting for."""
+    """Choose a worker process so that slow jobs do not delay the dry runs that changes wait for."""
     if route.path == FORECAST_PATH:
         return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
     if route.path == COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
@@ -248,7 +246,7 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
 
 
 async def _check_preview(route: Route, call: Call[Any], request: Request) -> None:
-    """Raise Refused if the change no longer matches the preview that the caller saw."""
+    """Raise Refused if the change's effects now differ from the dry run whose digest is in `if_preview`."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except PreviewOnly as previewed:
@@ -263,7 +261,6 @@ async def _check_preview(route: Route, call: Call[Any], request: Request) -> Non
 
 
 async def _compute_preview(call: Call[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
-    """Have the worker predict the effects of a change whose command already ran in the daemon."""
     current, index = copy_context(call.context), ROUTES.index(route)
     return await call.worker.run(
         preview_response, current, index, seen.result, seen.changed_view, has_changes=seen.has_changes
@@ -271,10 +268,7 @@ async def _compute_preview(call: Call[Any], route: Route, seen: PreviewOnly) -> 
 
 
 def _node_querier(forwarder: Forwarder, caller: Caller) -> QueryNode:
-    """Return the function that handlers use to query other nodes.
-
-    The timeout is short, so that one unreachable node does not delay the whole response.
-    """
+    """Return the function that queries other nodes. Its short timeout bounds the delay from a lost node."""
 
     async def query_node(
         node: NodeSpec, path: str, body: bytes, timeout_s: float = NODE_QUERY_TIMEOUT_S
@@ -364,7 +358,6 @@ async def _receive_body(request: Request, max_bytes: int) -> bytes:
 
 
 def _sign_in_endpoint(sign_ins: SessionManager) -> Endpoint:
-    """Return the endpoint where the console signs users in. Only the console may use it."""
 
     async def endpoint(request: Request) -> Response:
         if not caller_of(request).is_console:
@@ -384,7 +377,7 @@ def _sign_out_endpoint(sign_ins: SessionManager) -> Endpoint:
 
 
 class _Guarded:
-    """Runs an endpoint within the caller's limits, and turns exceptions into problem responses.
+    """An ASGI wrapper that applies the caller's rate limits and turns exceptions into error responses.
 
     `pattern` is the route's path. A console request is attributed to the user of its session. A forwarded request is
     attributed to the caller it names, and is accepted only on routes that must run on a specific node.

@@ -44,7 +44,7 @@ class QueryNode(Protocol):
     """Queries another node: GET if the body is empty, otherwise POST."""
 
     def __call__(self, node: NodeSpec, path: str, body: bytes, /, timeout_s: float = ...) -> Awaitable[bytes | None]:
-        """Return the response body, or None on timeout. The default timeout is short."""
+        """Return the other node's response body, or None on timeout or error. The default timeout is short."""
         ...
 
 
@@ -53,16 +53,13 @@ class NoInput(Value, frozen=True, kw_only=True):
 
 
 def always_met(view: ClusterView, done: ChangeResult) -> Condition:
-    """Return a condition that is always met, for changes that are complete once committed."""
+    """Return a wait condition that is already met, for changes that take effect when they are committed."""
     del view, done
     return lambda view: "done"  # noqa: ARG005
 
 
 def node_of(view: ClusterView, done: ChangeResult) -> int:
-    """Return the number of the changed node.
-
-    Raises Refused if the client's `follow` parameter is not a node id.
-    """
+    """Return the number of the node that a change concerns. Raises Refused if `done.id` is not a number."""
     number = parse_uint(done.id)
     if number is None:
         raise Refused([unknown_name("node", done.id, [known.record.name for known in view.nodes.values()], "follow")])
@@ -91,7 +88,7 @@ class Call(LocalValue, Generic[I]):
 
     @property
     def author(self) -> str:
-        """Return the author's name for the change history."""
+        """The caller's name, which the change history records as the author."""
         return self.caller.name
 
     @property
@@ -106,7 +103,7 @@ class Call(LocalValue, Generic[I]):
 
     @property
     def is_preview(self) -> bool:
-        """Return True if the caller wants only a preview, so nothing may be changed."""
+        """True if the request is a dry run (`preview`), so nothing may be changed."""
         return self.flag("preview")
 
     def flag(self, name: str) -> bool:
@@ -120,18 +117,18 @@ class Call(LocalValue, Generic[I]):
         return PageRequest(query.get("text", ""), query.get("after", ""), read_limit(query.get("limit")))
 
     def change_context(self) -> ChangeContext:
-        """Return a new change context with the author, the reason and the client's change id."""
+        """Return the metadata for committing this request's change: author, reason and idempotency key."""
         return self.step_context(self.query.get("change_id", ""))
 
     def step_context(self, change_id: str = "") -> ChangeContext:
-        """Return a new change context for a preparatory step of this request's change."""
+        """Return the metadata (author and reason) for an extra transaction that this request commits."""
         reason = self.query.get("reason", "")
         return new_change_context(self.context, self.author, reason, preview=self.is_preview, change_id=change_id)
 
     async def run_once(
         self, handler: Callable[[Call[I]], Awaitable[Value]], *, makes_one_change: bool = False
     ) -> Value:
-        """Run the handler idempotently: do not repeat a change that is already committed.
+        """Run the handler, without repeating a change whose idempotency key (`change_id`) is already committed.
 
         With `makes_one_change`, the handler calls `run_change` exactly once, so the lookup is skipped. The store
         rejects a duplicate, and `run_change` then finds the original.
@@ -176,7 +173,7 @@ class Call(LocalValue, Generic[I]):
     async def run_change(
         self, command: Command, until: ConditionFactory | None = always_met, *, steady: bool = False
     ) -> ChangeResponse:
-        """Run a command and commit its change. If the caller wants to wait, return when it takes effect.
+        """Run a command and commit its transaction. If the request has `wait_s`, wait until it takes effect.
 
         `until` returns the condition to wait for. With `steady`, the condition must hold for some time, because
         something that has just started may fail immediately.
@@ -218,7 +215,7 @@ class Call(LocalValue, Generic[I]):
 
 
 def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> Condition:
-    """Return a condition that calls `until` once, with the first cache state that contains the change."""
+    """Return a wait condition that is built on first use, when the cache contains the committed change."""
     found: list[Condition] = []
 
     def check(view: ClusterView) -> Outcome:
@@ -246,7 +243,7 @@ H = TypeVar("H", bound=Callable[[Any], Awaitable[Value]])
 
 
 def one_change(handler: H) -> H:
-    """Mark a handler that makes exactly one change, with `Call.run_change`, and does nothing else."""
+    """Mark a handler that only commits one change with `Call.run_change`, so that it can be batched."""
     ONE_CHANGE.add(handler)
     return handler
 
@@ -257,7 +254,7 @@ def command_handler(
     *,
     steady: bool = False,
 ) -> Callable[[Call[Any]], Awaitable[ChangeResponse]]:
-    """Return a handler that runs one command.
+    """Wrap a command, which builds a transaction on the cluster database, as an API handler.
 
     The command receives the cache, the name in the path, the input and the `ChangeContext`. The name and the input are
     omitted if the route has none. Other query parameters become boolean keyword arguments. See `Call.run_change` for
@@ -276,7 +273,7 @@ def command_handler(
 
 
 def query_handler(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
-    """Return a handler that calls `query` with the context and the name in the path."""
+    """Wrap a read-only query as an API handler. It receives the node's context and the URL's object name."""
 
     @functools.wraps(query)
     async def handler(call: Call[NoInput]) -> Value:

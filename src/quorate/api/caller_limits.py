@@ -40,8 +40,6 @@ _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
 
 
 class _Share:
-    """One caller's current resource usage."""
-
     def __init__(self, role: Role, threads: Pool) -> None:
         self.open_requests = 0
         self._role = role
@@ -52,7 +50,7 @@ class _Share:
         """The time until which the caller's CPU share is used up, in seconds since boot."""
 
     async def run(self, work: Callable[[], Coroutine[Any, Any, T]], *, only_reads: bool = True) -> T:
-        """Wait for the caller's turn, then run one request."""
+        """Run one request, once the caller is within its concurrency and CPU limits."""
         # A change may wait for its effect. That must not block the operator's next change.
         is_counted = self._role is Role.VIEWER or (self._role is Role.OPERATOR and only_reads)
         async with self._running if is_counted else contextlib.nullcontext():
@@ -62,7 +60,7 @@ class _Share:
                 return await with_cpu_accounting(work(), self.charge)
 
     async def wait_for_turn(self) -> None:
-        """Wait until the caller is within its CPU share. Other tasks can run between two turns."""
+        """Sleep until the API caller is back within its CPU quota. Always yields to the event loop."""
         async with self._turn:
             await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
 
@@ -90,7 +88,7 @@ class CallerLimits:
 
     @contextlib.contextmanager
     def admit(self, caller: Caller) -> Iterator[_Share]:
-        """Count this block as one open request of the caller. Raises Refused if the caller has too many."""
+        """Count the `with` block as an open request of the caller. Raises Refused if it has too many."""
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
             share = self._shares[key] = _Share(caller.role, self._threads_of[caller.role])

@@ -66,7 +66,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
 
 
 def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]:
-    """Return what a group or resource change is still waiting for, if the group should run."""
+    """Return a warning that says why a changed group is not online yet, or () if nothing is awaited."""
     view = context.view
     group = _group_of(view, done)
     if group not in view.groups or not wants_online(view.intent(group)):
@@ -86,7 +86,7 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
 
 
 def _group_of(view: ClusterView, done: ChangeResult) -> str:
-    """Return the id of the group that a change concerns, or the change's own object id if there is none."""
+    """Return the ID of the group that a change concerns, or else the changed object's ID."""
     resource = view.resources.get(done.id)
     group = resource.record.group if resource else done.id
     group = group if group in view.groups else stored_id(group)  # the cloned group explains a missing instance
@@ -94,14 +94,13 @@ def _group_of(view: ClusterView, done: ChangeResult) -> str:
 
 
 def _is_running(view: ClusterView, group: str) -> bool:
-    """Return True if the group's primary and all else that should run is running. Replicas may be unhealthy."""
+    """Return True if a replicated group is online as desired, regardless of the health of its standbys."""
     spec = replicated_resource(view, group)
     is_wanted = spec is not None and should_be_online(spec, view.intent(group))
     return is_wanted and is_in_desired_state(view, group)
 
 
 def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tuple[Problem, ...]:
-    """Return the reasons why a node was not drained or evicted."""
     view = context.view
     intent = view.node_intent(node)
     if node not in view.nodes:
@@ -120,10 +119,6 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
 
 
 def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
-    """Return why a group runs, but not on the target node.
-
-    Either the group failed on the target node, or its move was refused or cancelled.
-    """
     spec, now = view.groups[group].record, view.assignments[group].record
     name, here = spec.name, node_name(view, now.owner)
     failures = dict[int, tuple[float, str]]()

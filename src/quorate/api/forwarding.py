@@ -46,7 +46,6 @@ def forwarded_caller(sender: Caller, headers: Mapping[str, str]) -> Caller | Non
 
 
 def _headers_for(caller: Caller | None) -> dict[str, str]:
-    """Return the headers from which `forwarded_caller` reads the caller."""
     if caller is None:
         return {}
     # Percent-encode the name: a header allows neither line breaks nor non-ASCII characters.
@@ -58,7 +57,7 @@ class Forwarder:
     """Sends requests to nodes, authenticated by this machine's certificate."""
 
     def __init__(self, certificate: CertificateFiles | None, paths: Callable[[], Iterable[PathState]]) -> None:
-        """`paths` returns the state of every network path from this machine to a node."""
+        """`certificate` authenticates this machine. `paths` returns the health of its links to the nodes."""
         self._certificate = certificate
         self._paths = paths
 
@@ -76,11 +75,10 @@ class Forwarder:
     async def forward(
         self, node: NodeSpec | WitnessedNode, method: str, target: str, body: bytes, caller: Caller | None
     ) -> tuple[int, bytes]:
-        """Return the status and body of the node's response.
+        """Send a request to another node on behalf of `caller`, and return the HTTP status and body.
 
-        The node checks the role of `caller`. With None, this machine acts on its own behalf, with all its rights. Each
-        address of the node is tried, working networks first. Raise TemporarilyRefused if the node is unreachable, and
-        ChangeOutcomeUnknown if the response was lost.
+        If `caller` is None, this machine's own rights apply. Each address of the node is tried, working networks first.
+        Raises TemporarilyRefused if the node is unreachable, and ChangeOutcomeUnknown if the response was lost.
         """
         if self._certificate is None:
             raise TemporarilyRefused(Refused([error("forwarding_without_certificate", where="node", node=node.name)]))

@@ -30,7 +30,7 @@ MAX_BODY_VALUES: Final = 5000
 
 
 def truncate_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
-    """Truncate the problems to the maximum per response. An already truncated list is unchanged."""
+    """Truncate a list of errors and warnings to the maximum for one API response. Idempotent."""
     if len(problems) <= MAX_SHOWN_PROBLEMS + 1:
         return problems
     return tuple(limited_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))

@@ -27,7 +27,7 @@ _SECONDS: Final = {"type": "number", "minimum": 0}
 
 
 class QueryParameter(LocalValue):
-    """One query parameter."""
+    """The description and JSON schema of one query parameter of the REST API."""
 
     meaning: str
     schema: Mapping[str, Any] = field(default_factory=lambda: _TEXT)

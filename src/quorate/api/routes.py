@@ -80,9 +80,7 @@ MAX_BODY_BYTES: Final = 1 << 20
 MAX_UNPRIVILEGED_BODY_BYTES: Final = 64 << 10
 """Maximum body size that the daemon parses for a non-administrator, in bytes."""
 MAX_CONFIGURATION_BYTES: Final = 4 << 20
-"""Maximum body size of a request with a configuration file, in bytes."""
 MAX_RESTORE_BYTES: Final = 64 << 20
-"""Maximum body size of a request with a backup, in bytes."""
 
 
 class Route(LocalValue, dict=True):
@@ -111,9 +109,9 @@ class Route(LocalValue, dict=True):
         return self.max_body_bytes if role is Role.ADMINISTRATOR or self.in_worker else MAX_UNPRIVILEGED_BODY_BYTES
 
     def runs_in_worker(self, role: Role, query: Mapping[str, str]) -> bool:
-        """Return True if a worker process handles the whole request.
+        """Return True if a worker process handles the whole request, instead of the daemon.
 
-        An administrator's preview may query other nodes and probe disks, so a worker only predicts its effects.
+        An administrator's dry run may query other nodes and probe disks, so a worker only predicts its effects.
         """
         if read_flag(query.get("preview"), "preview"):
             return role < Role.ADMINISTRATOR
@@ -121,7 +119,7 @@ class Route(LocalValue, dict=True):
 
     @property
     def preview_role(self) -> Role:
-        """Return the role that a preview requires: that of the change, unless the route is in `VIEWER_PREVIEWS`."""
+        """The role that a dry run requires: viewer for the paths in `VIEWER_PREVIEWS`, else the route's role."""
         return Role.VIEWER if self.method == "POST" and self.path in VIEWER_PREVIEWS else self.role
 
     @property

@@ -45,7 +45,6 @@ MAX_LINKS: Final = 30
 SIMULTANEOUS_CHECKS: Final = 2
 """Each check takes 19 MiB of memory and much CPU time."""
 FREE_ATTEMPTS: Final = 3
-"""Failed attempts from one address before the backoff starts."""
 MAX_DELAY_S: Final = 60
 FAILURE_TTL_S: Final = 3600.0
 """An address's failed attempts expire this many seconds after the last one."""
@@ -124,7 +123,6 @@ class SessionManager:
     def _report_sign_in(
         self, session: str, begun: ConsoleSession, method: str, *, only_here: bool = False
     ) -> SignInResponse:
-        """Log the sign-in and return its response."""
         self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, way=method)
         return SignInResponse(
             session=session, name=begun.name, role=begun.role, ends_s=begun.until_s, only_here=only_here
@@ -146,7 +144,6 @@ class SessionManager:
             )
 
     async def _check_password(self, request: SignInRequest) -> Password:
-        """Verify the password and return its record. Raises Refused."""
         self._check_backoff(request.source)
         if self._waiting >= MAX_WAITING:
             raise Refused([error("sign_in_delayed", where="password", seconds=1)])
@@ -180,7 +177,6 @@ class SessionManager:
 
 
 def _session_of(request: Request) -> str:
-    """Return the hash of the request's session token, or "" if it has none."""
     header = request.headers.get("authorization", "")
     return sessions.token_hash(header.removeprefix(BEARER)) if header.startswith(BEARER) else ""
 
@@ -203,7 +199,7 @@ class SignInBackoff:
         """Per address: the failed attempts by name, and the time of the last one. Oldest first."""
 
     def wait_s(self, source: str, now_s: float) -> float:
-        """Return how many seconds an address must still wait. Its failures for all names count together."""
+        """Return the seconds until a client address may try to sign in again. Failures for all users add up."""
         by_name, last_s = self._by_source.get(source, (Counter[str](), now_s))
         beyond = by_name.total() - FREE_ATTEMPTS
         return max(last_s + min(1 << beyond, MAX_DELAY_S) - now_s, 0.0) if beyond > 0 else 0.0
@@ -219,6 +215,6 @@ class SignInBackoff:
             del self._by_source[next(iter(self._by_source))]
 
     def reset(self, source: str, name: str) -> None:
-        """Clear one name's failed attempts after a successful sign-in. Those for other names still count."""
+        """Clear an address's failed attempts for one user name, after that user has signed in."""
         if source in self._by_source:
             del self._by_source[source][0][name]

@@ -25,9 +25,9 @@ def format_event(event: Event) -> bytes:
 
 
 async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
-    """Yield an event that names the changed groups after each change in the store.
+    """Yield a server-sent event that names the changed groups after each change in the cluster database.
 
-    It tells a page that shows much of the cluster when to reload. Simultaneous changes are coalesced into one event.
+    Overview pages use it to know when to reload. Simultaneous changes are coalesced into one event.
     """
     seen = bus.changes
     yield b": quorate changes\n\n"

@@ -39,9 +39,10 @@ def accepted_width(accepted: str) -> int | None:
 
 
 def check_length(path: str, view: ClusterView, limit: int | None) -> None:
-    """Raise Refused if the list at this path is certain to be too long for text. `limit` is the request's.
+    """Raise Refused if the list at `path` has too many objects for a plain-text response.
 
-    The caller then requests JSON. Without this early check, the daemon would build the long list twice.
+    `limit` is the requested page size. The client then falls back to JSON; checking early avoids building the list
+    twice.
     """
     objects = {
         "/v1/cluster": len(view.stored_groups),
@@ -53,7 +54,7 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
 
 
 def render_text(value: Value, width: int) -> bytes:
-    """Render a view as text. Raise Refused if it has no text form or is too long."""
+    """Render an API response as CLI text. Raises Refused if it has no text form or is too long."""
     from quorate.output.render import colored_text, plain_lines
     from quorate.output.views import UnsupportedView, page_of
 

@@ -68,7 +68,7 @@ async def _query_unsupported(node: NodeSpec, path: str, body: bytes, /, timeout_
 def preview_response(
     context: ReadContext, route_index: int, done: Value, changed_view: ClusterView, *, has_changes: bool
 ) -> ChangeResponse:
-    """Return the response for a previewed change."""
+    """Predict the effects of an uncommitted change from `changed_view`, and return the dry-run response."""
     assert isinstance(done, ChangeResult)
     route = ROUTES[route_index]
     parts = [part for part in route.path.split("/")[2:] if not part.startswith("{")]
@@ -87,10 +87,7 @@ def preview_response(
 
 
 def _digest(preview: Preview) -> str:
-    """Hash the effects, excluding reasons and measured times.
-
-    The reasons can contain the request's reason, and the times can change at any moment.
-    """
+    """Hash a dry run's effects, without the explanations and timings, which can differ between runs."""
     steps = tuple(replace(step, why=(), reason_data=(), away_ms=0) for step in preview.steps)
     unserved, waiting = (
         tuple(replace(one, why=(), reason_data=()) for one in found) for found in (preview.unserved, preview.waiting)

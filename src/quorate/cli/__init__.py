@@ -1,1 +1,1 @@
-"""The command line `quorate`, with which people and scripts manage a cluster."""
+"""The `quorate` command-line interface."""

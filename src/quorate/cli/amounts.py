@@ -1,4 +1,4 @@
-"""The type of all options that take a time or a size."""
+"""The click parameter type for durations and sizes."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.runtime.overriding import override
 
 
 class Amount(click.ParamType[float]):
-    """A time or a size, which the command gets in `unit`. A time without a unit means seconds."""
+    """A click parameter type that converts a duration or size to `unit`. A duration defaults to seconds."""
 
     def __init__(self, unit: str, maximum: float = 1 << 32, *, minimum: float = 0, is_whole: bool = True) -> None:
         self._unit, self._minimum, self._maximum, self._is_whole = unit, minimum, maximum, is_whole
@@ -18,7 +18,7 @@ class Amount(click.ParamType[float]):
 
     @override
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        """Return the amount in the unit of this type. Raise Refused."""
+        """Parse a value such as `5min` into this type's unit. Raise Refused if it is invalid or out of range."""
         if isinstance(value, int | float):
             return value
         from quorate.model.problems import Refused, error, quoted

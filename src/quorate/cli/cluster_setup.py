@@ -1,6 +1,6 @@
-"""Make a cluster of several machines, by running the commands for one machine on each of them.
+"""Bootstraps a cluster on several machines, by running the single-machine commands on each.
 
-Each step looks at what a machine has already. So the same command goes on after an interruption.
+Each step is idempotent, so the same command resumes after an interruption.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from quorate.runtime.child_programs import ProgramResult
 from quorate.schema.objects import ClusterStatus
 
 READY_TIMEOUT_S: Final = 120.0
-"""Seconds in which a node must start, and get its vote."""
+"""Timeout for a node to start and become a voter."""
 PAUSE_S: Final = 0.5
 START: Final = ("systemctl", "enable", "--now", "quorate")
 
 
 class StepFailed(Exception):
-    """A command has failed on a machine. Earlier steps may have changed machines."""
+    """Raised if a setup command fails on a machine. Earlier commands may already have changed machines."""
 
     def __init__(self, problem: Problem) -> None:
         super().__init__(problem.what)
@@ -31,12 +31,12 @@ class StepFailed(Exception):
 
 
 class ClusterSetup(LocalValue):
-    """Carries out a proposal. `run` gets the name of a machine, a command, and the input of this command."""
+    """Creates a cluster from a proposal. `run` takes a machine's name, a command and its standard input."""
 
     name: str
     proposal: ClusterProposal
     options: Sequence[str]
-    """Further options of `cluster create` for the first node."""
+    """Additional `cluster create` options for the first node."""
     node_options: Sequence[str]
     """Options that every node gets, such as its ports."""
     run: Callable[[str, Sequence[str], bytes], ProgramResult]
@@ -44,7 +44,7 @@ class ClusterSetup(LocalValue):
     timeout_s: float = READY_TIMEOUT_S
 
     def carry_out(self) -> ClusterStatus:
-        """Create, join and start all nodes. Return the status when they are up. Raises StepFailed."""
+        """Create the cluster, join and start all nodes, and return the status. Raises StepFailed."""
         first, *others = nodes = self.proposal.nodes
         if not first.is_node:
             networks = (
@@ -54,7 +54,7 @@ class ClusterSetup(LocalValue):
             creating = ("quorate", "cluster", "create", self.name, "--node-name", first.name)
             self._step(first.machine, (*creating, *networks, *self.options, *self.node_options))
             self.say(f"{first.name} has created the cluster")
-        for node in (first, *(one for one in others if one.is_node)):  # the database may need all of them
+        for node in (first, *(one for one in others if one.is_node)):  # etcd may need all of them for its quorum
             self._step(node.machine, START)
         self._wait(f"{first.name} to start", lambda status: any(one.state == "up" for one in status.nodes))
         for node in others:
@@ -71,7 +71,7 @@ class ClusterSetup(LocalValue):
                 sum(one.state == "up" for one in status.nodes) >= len(nodes) and len(status.store.voters_up) >= voters
             ),
         )
-        # The saved profile knows only the first node, until it is used. Afterwards, it works while that node is down.
+        # Use the client context once, so that it learns all nodes and still works while the first node is down.
         self.run(first.machine, ("env", f"{CONTEXT_ENVIRONMENT}={self.name}", "quorate", "status"), b"")
         return status
 

@@ -1,4 +1,4 @@
-"""Let the shell complete the names of nodes, groups and other objects. The cluster is asked for them."""
+"""Shell completion for the names of nodes, groups and other objects, which are fetched from the cluster."""
 
 from __future__ import annotations
 
@@ -22,18 +22,21 @@ LISTS: Final = {
     "CHECK": "checks",
     "RECEIVER": "alert-receivers",
 }
-"""For each kind of name in the help texts: the path after `/v1` that lists the objects."""
+"""Maps each metavar to the API path (after `/v1`) that lists such objects."""
 
 
 class ObjectName(click.types.StringParamType):
-    """The name of an existing object. Without `path`, the command's argument `kind` selects the list."""
+    """A click parameter type that completes object names from the API list at `path`.
+
+    Without `path`, the command's argument `kind` selects the list.
+    """
 
     def __init__(self, path: str = "") -> None:
         self._path = path
 
     @override
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-        """Return the names that begin with `incomplete`; none if no node answers."""
+        """Return the names that start with `incomplete`, or nothing if no node responds."""
         from click.shell_completion import CompletionItem
 
         from quorate.cli.session import Session
@@ -56,7 +59,7 @@ class ObjectName(click.types.StringParamType):
 
 
 def complete_names(command: click.Command) -> None:
-    """Complete each argument and option that the help calls NODE, GROUP and so on, unless it names a new object."""
+    """Enable name completion for parameters with a metavar such as NODE, except those naming new objects."""
     for parameter in command.params:
         path = LISTS.get((parameter.metavar or "").strip("[]."))
         is_new = command.name in {"create", "add"} and isinstance(parameter, click.Argument)

@@ -1,4 +1,4 @@
-"""Run a job of a database on one node, and show its progress."""
+"""Runs PostgreSQL jobs, such as a backup or restore, on a node and shows their progress."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def owner_of(session: Session, group: str) -> str:
 
 
 def run_job(session: Session, node: str, request: DatabaseJobRequest) -> DatabaseJob:
-    """Return the result of a job, however long it takes. Raise Refused if it fails."""
+    """Run a PostgreSQL job on a node, and poll until it has finished. Raise Refused if it fails."""
     shown, pause_s = "", 0.05
     while not (
         job := session.cluster.request(DatabaseJob, "POST", "nodes", node, "database-job", body=request)
@@ -38,7 +38,10 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
 
 
 def archive_commits(session: Session, group: str, *, is_needed: bool) -> DatabaseJob:
-    """Let the primary archive all its commits. If that `is_needed`, raise Refused if a running primary cannot."""
+    """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits.
+
+    With `is_needed`, raise Refused if the primary is running but cannot archive.
+    """
     found = session.fetch(GroupView, "groups", group)
     try:
         return run_job(session, found.owner, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="archive"))
@@ -51,14 +54,14 @@ def archive_commits(session: Session, group: str, *, is_needed: bool) -> Databas
 
 
 def confirm_adoption(group: str, node: str, directory: str) -> None:
-    """Ask before data are replaced. Raise Refused unless the user agrees."""
+    """Ask the user to confirm that one node's data replaces that of all replicas. Raise Refused if not."""
     say(f"The data in {directory} on {node} will replace the data of group {group} on all nodes.", err=True)
     if ask("To go on, type the name of the group", "--yes") != group:
         raise Refused([error("adoption_not_confirmed", group=group)])
 
 
 def require_adoptable(session: Session, group: str, node: str) -> None:
-    """Raise Refused if the group could not adopt the data of this node and start, even after it has stopped."""
+    """Raise Refused unless the group, once stopped, could start with `node`'s data as the primary's."""
     lasting = list[Problem]()
     for verb, body in (("adopt", AdoptionRequest(node=node)), ("start", None)):
         try:
@@ -70,7 +73,7 @@ def require_adoptable(session: Session, group: str, node: str) -> None:
 
 
 def adoption_commands(group: str, node: str, directory: str, done: int = 0) -> str:
-    """Return the commands that start a group with the data in a directory, without the first `done` ones."""
+    """Return the CLI commands that restart a group with the data in `directory`, skipping the first `done`."""
     steps = (
         ("group", "stop", group, "--wait"),
         ("replica", "adopt", group, "--node", node, "--directory", directory),
@@ -80,20 +83,23 @@ def adoption_commands(group: str, node: str, directory: str, done: int = 0) -> s
 
 
 def use_restored(session: Session, group: str, node: str, directory: str) -> NoReturn:
-    """Restart the group with the data in the directory. After an interruption, name the remaining commands."""
+    """Restart a database group with the restored data in `directory`, and exit.
+
+    If interrupted, print the commands that remain to be run.
+    """
     require_adoptable(session, group, node)  # the restore can have taken hours
     job = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=directory, will_adopt=True)
     run_job(session, node, job)
     session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=directory)
     try:
-        session.change("POST", "groups", group, "stop")  # the adoption is refused if that has not worked
+        session.change("POST", "groups", group, "stop")  # the adoption is refused if the stop has failed
         changed = session.change("POST", "groups", group, "adopt", body=body)
         if changed.outcome == "failed":
             session.finish(changed, "", failed=NOT_ADOPTED)
-        changed = session.change("POST", "groups", group, "start")  # the group waits for an adoption that goes on
+        changed = session.change("POST", "groups", group, "start")  # the start waits for an adoption in progress
     except BaseException:
         is_adopted = False
-        try:  # an interrupted request can have made its change
+        try:  # an interrupted request may still have taken effect
             is_adopted = any(directory in one.record.detail for one in session.fetch(PastChanges, "history").changes)
         finally:
             commands = adoption_commands(group, node, directory, 2 if is_adopted else 0)

@@ -13,11 +13,11 @@ class Exit(IntEnum):
 
     OK = 0
     FAILED = 1
-    """The command was carried out and failed, or it cannot be carried out now."""
+    """The command failed, or cannot be executed now."""
     REFUSED = 2
-    """The usage was wrong, or the cluster refused the command. Nothing was changed."""
+    """A usage error, or the cluster refused the command. Nothing was changed."""
     PENDING = 3
-    """The operation did not end within the timeout, and continues."""
+    """The operation did not finish within the timeout, and continues."""
     NO_CLUSTER = 4
     """No cluster could be reached, or this machine belongs to none. The command was not sent."""
     UNKNOWN = 5

@@ -1,6 +1,6 @@
-"""Turns an exception that ends a command into problems of the catalogue and an exit status.
+"""Maps the exception that ends a command to error messages and an exit status.
 
-This module is loaded only after a failure, because the catalogue takes time to load.
+This module is imported only after a failure, because the message catalog is slow to load.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from quorate.model.problems import Problem, Refused, error, quoted, similar_name
 
 
 def problems_of(failure: Exception, words: Sequence[str] = ()) -> tuple[Sequence[Problem], Exit] | None:
-    """Return the problems and the exit status for an exception, or None if the exception is a fault in Quorate.
+    """Map an exception to the problems to print and the exit status. Return None if it is a bug.
 
-    `words` are the arguments of the command line.
+    `words` are the command-line arguments.
     """
     match failure:
         case click.UsageError():
@@ -57,7 +57,6 @@ def _lab_problems(failure: Exception) -> tuple[Sequence[Problem], Exit] | None:
 
 
 def _usage_problem(wrong: click.UsageError, words: Sequence[str]) -> Problem:
-    """Return the problem for an error that click has found in the options and arguments."""
     context = wrong.ctx or click.Context(click.Command("quorate"))
     command, current = context.command_path or "quorate", context.command
     match wrong:
@@ -84,5 +83,4 @@ def _usage_problem(wrong: click.UsageError, words: Sequence[str]) -> Problem:
 
 
 def _clause(sentence: str) -> str:
-    """Return a sentence of click in the form that it has after a colon."""
     return sentence[:1].lower() + sentence[1:].rstrip(".")

@@ -1,10 +1,9 @@
-"""The program that runs `quorate` commands on the machines of a lab, for `lab.commands`.
+"""The fork server that runs `quorate` commands on lab machines, for `lab.commands`.
 
-To start Python and load `quorate` takes several times as much CPU time as most commands, and tests run many commands.
-Therefore one process loads `quorate` once, and makes a copy of itself (a fork) for each command. The fork joins the
-cgroup and the namespaces of the machine. Then this fork forks again, because a process cannot change its own process
-namespace. The second fork runs the command. The first fork reports the exit status of the command, and ends the command
-if its caller stops waiting. The process that has loaded `quorate` ends together with the process that started it.
+Starting Python and importing `quorate` takes several times the CPU time of most commands. So the server imports it
+once, and forks for each command. The child joins the machine's cgroup and namespaces, and forks again, because a
+process cannot change its own PID namespace. The grandchild runs the command. The child reports the exit status, and
+kills the command if the caller disconnects. The server exits together with the process that started it.
 """
 
 from __future__ import annotations
@@ -27,19 +26,13 @@ from quorate.model.base import decode
 
 REQUEST_LIMIT_BYTES: Final = 200_000
 NAMESPACES: Final = ("cgroup", "ipc", "uts", "net", "pid", "mnt")
-"""The namespaces that a command joins, in this order.
-
-`mnt` is the last one, because it changes /proc, where the others are found.
-"""
+"""The namespaces that a command joins, in order. `mnt` is last, because it changes /proc."""
 LOADED: Final = ("quorate.cli", "quorate.control", "quorate.client", "httpx2", "httpcore2")
-"""Packages that are loaded with all their modules in advance.
-
-If they were not loaded in advance, each command would have to load the modules that it needs.
-"""
+"""The packages that the fork server imports in advance, so that no command has to."""
 
 
 def main(descriptor: int) -> None:
-    """Load `quorate`, then fork for each request until the process that sends the requests has ended."""
+    """Import `quorate`, then fork for each request on the socket `descriptor` until the peer closes it."""
     _load()
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # forks report to their callers; no process waits for them here
     with socket.socket(fileno=descriptor) as requests:
@@ -66,7 +59,7 @@ def _load() -> None:
 
 
 def _serve_request(request: Request, link: int, output: int, errors: int) -> NoReturn:
-    """Run a command on a machine and report its exit status. End the command if its caller stops waiting."""
+    """Run a command on a machine and report its exit status. Kill it if the caller disconnects."""
     os.dup2(output, 1)
     os.dup2(errors, 2)
     _enter(request.execution_target)

@@ -1,4 +1,4 @@
-"""Asks for the lease of the cluster, after a command has added the first disk or virtual machine."""
+"""Prompts for the cluster's lease duration, after a command has added the first disk or virtual machine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 
 
 def with_chosen_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
-    """Let a user at a terminal choose. Return the response, with its warning about the lease if nobody has chosen."""
+    """If a response warns that no lease duration is chosen, prompt an interactive user to set one.
+
+    Return the response, without that warning if the user has chosen.
+    """
     from quorate.model.base import replace
     from quorate.model.problems import Refused
     from quorate.schema.changes import PropertyChange

@@ -1,4 +1,4 @@
-"""Load the module of a command only when the command is used."""
+"""Imports the module of a command lazily, when the command is used."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quorate.cli.completion import complete_names
 
 
 def load_command(place: str) -> click.Command:
-    """Return the command at `MODULE:NAME`, where the module is one of `cli.commands`."""
+    """Import and return the click command at `MODULE:NAME`, where MODULE is relative to `cli.commands`."""
     module, _, name = place.partition(":")
     command = getattr(importlib.import_module(f"quorate.cli.commands.{module}"), name)
     assert isinstance(command, click.Command)
@@ -19,9 +19,9 @@ def load_command(place: str) -> click.Command:
 
 
 def prepare(command: click.Command) -> None:
-    r"""Let the shell complete names, and click print examples line by line. Do the same for all subcommands.
+    r"""Enable name completion and preformatted help examples for a command and its subcommands.
 
-    Click does not join the lines of a paragraph after a backspace character. A raw docstring has `\b` instead.
+    Click does not rewrap a paragraph that follows a backspace character. A raw docstring has `\b` instead.
     """
     complete_names(command)
     if command.help:

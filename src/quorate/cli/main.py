@@ -1,7 +1,6 @@
-"""The command `quorate` with its nouns, such as `node` and `group`.
+"""The top-level `quorate` command.
 
-Each noun has verbs, such as `list`. The module of a noun is loaded when the noun is used, so that `quorate --help` is
-fast.
+The modules of subcommands are imported lazily, so that `quorate --help` is fast.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ SECTIONS = {
         "resource": "Create and change resources, such as virtual IPs.",
     },
 }
-"""The commands that the help describes, under their headings."""
+"""The commands that the help lists with a description, by heading."""
 MORE = {
     "Setup": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network"),
     "Configuration": ("config", "diff", "apply"),
@@ -45,7 +44,7 @@ MORE = {
     "What happened": ("incident", "history", "events"),
     "What would happen": ("what-if", "lab"),
 }
-"""The commands that the help only names."""
+"""The commands that the help lists by name only, by heading."""
 NOUNS = tuple(noun for section in (*SECTIONS.values(), *MORE.values()) for noun in section)
 _PACKAGES = {
     "cluster": ("cluster", "quorum", "witness"),
@@ -66,14 +65,13 @@ MODULES = {
 
 
 class LazyNouns(click.Group):
-    """The command `quorate`, which loads the module of a noun when the noun is used."""
+    """The root click group, which imports the module of a subcommand only when it is used."""
 
     @override
     def main(self, args: Sequence[str] | None = None, *more: Any, **extra: Any) -> Any:  # noqa: ANN401 - as click has it
-        """Run the command line, and report the errors of commands that have no session.
+        """Run the command line, and report usage errors and other failures outside a `Session`.
 
-        Click finds wrong usage before a command has a session. With --json, the problems are printed as JSON. After an
-        interrupt, the exit status is 130.
+        With --json, the problems are printed as JSON. After an interrupt, the exit status is 130.
         """
         words = list(sys.argv[1:] if args is None else args)
         own = words[: words.index("--")] if "--" in words else words
@@ -101,13 +99,13 @@ class LazyNouns(click.Group):
 
     @override
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the names of all nouns."""
+        """Return the names of all top-level commands."""
         del ctx
         return list(NOUNS)
 
     @override
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Load and return the command of a noun."""
+        """Import and return a top-level command, or return None if there is none with this name."""
         del ctx
         if cmd_name not in NOUNS:
             return None
@@ -116,7 +114,7 @@ class LazyNouns(click.Group):
 
     @override
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the nouns into the help text without loading their modules."""
+        """Write the list of commands into the help text, without importing their modules."""
         del ctx
         for heading, nouns in SECTIONS.items():
             with formatter.section(heading):
@@ -132,7 +130,6 @@ def _warn_of_old_names(replaced: dict[str, str]) -> None:
 
 
 def _check_encoding(words: Sequence[str]) -> None:
-    """Raise Refused if Python could not decode the arguments of this process."""
     if any("\ud800" <= c <= "\udfff" for word in words for c in word):
         from quorate.model.problems import Refused, error
 

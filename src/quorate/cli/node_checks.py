@@ -1,4 +1,4 @@
-"""Ask the nodes if they could run a resource, before a command creates or changes it."""
+"""Runs the preflight check of a resource on the nodes, before a command creates or changes it."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse
 
 NODES_TIMEOUT_S: Final = 4.0
-"""Seconds until the resource is created without the answers of the nodes. The cluster waits less long for them."""
+"""Timeout after which the command continues without the preflight results. The daemon's is shorter."""
 
 
 def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
-    """Return the answer with what the nodes have found, in the place of less exact warnings about the same."""
+    """Add preflight warnings to a response, replacing its less specific warnings about the same properties."""
     told = {("type_misses_something", one.where) for one in found}
     told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
     others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)
@@ -25,10 +25,10 @@ def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> Change
 
 
 def node_warnings(session: Session, question: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:
-    """Ask the nodes if they could run a resource. Return what they lack.
+    """Check whether the nodes could run a resource, and return a warning for each failed prerequisite.
 
-    Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why. With
-    `needs_address`, raise Refused if all nodes say that they cannot have the address of the resource.
+    Request errors are ignored, because the cluster rejects the change itself if it is invalid. With `needs_address`,
+    raise Refused if no node has an interface for the resource's address.
     """
     from quorate.client.errors import OutcomeUnknown, Unavailable
     from quorate.model.problems import Refused, error, warning

@@ -1,7 +1,6 @@
-"""The class of nouns whose commands take properties, such as `group` and `resource`.
+"""Click classes for commands that take properties, such as those of `group` and `resource`.
 
-Some of these commands have an option for properties, and others take them as arguments. Users need not remember that:
-every command accepts `NAME=VALUE` with and without the option.
+Some take properties as options, and others as arguments. All accept `NAME=VALUE` with and without the option.
 """
 
 from __future__ import annotations
@@ -17,11 +16,11 @@ from quorate.runtime.overriding import override
 
 
 class PropertyCommand(click.Command):
-    """A command that takes properties in both forms."""
+    """A click command that accepts properties both as `NAME=VALUE` and as `--set NAME=VALUE`."""
 
     @override
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Read the arguments, after the properties were brought into the form of this command."""
+        """Rewrite properties into the form that this command declares, then parse the arguments."""
         options = {name for option in self.params if isinstance(option, click.Option) for name in option.opts}
         if any(argument.nargs == -1 for argument in self.params) and "--set" not in options:
             args = [word.removeprefix("--set=") for word in args if word != "--set"]
@@ -35,14 +34,13 @@ class PropertyCommand(click.Command):
 
     @override
     def collect_usage_pieces(self, ctx: click.Context) -> list[str]:
-        """Return the parts of the usage line, with the properties that the command takes without an option."""
+        """Return the pieces of the usage line, adding `[NAME=VALUE]...` if the command takes properties."""
         pieces = super().collect_usage_pieces(ctx)
         takes_properties = self.name == "set" or any("--set" in option.opts for option in self.params)
         return [*pieces, "[NAME=VALUE]..."] if takes_properties and "=" not in "".join(pieces) else pieces
 
 
 def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
-    """Return the option that sets the property of `NAME=VALUE`, with its value. Return nothing if there is none."""
     name, separator, value = word.partition("=")
     if separator and "--set" in options:
         return "--set", word
@@ -52,7 +50,7 @@ def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
 
 
 class Noun(click.Group):
-    """A noun whose commands take properties. It loads the verbs in `places` when they are used."""
+    """A click group whose commands take properties. It imports the subcommands in `places` lazily."""
 
     command_class: type[click.Command] | None = PropertyCommand
 
@@ -62,10 +60,10 @@ class Noun(click.Group):
 
     @override
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the names of all verbs."""
+        """Return the names of all subcommands, including the lazily loaded ones."""
         return sorted((*super().list_commands(ctx), *self._places))
 
     @override
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Return the command of a verb."""
+        """Return a subcommand, importing its module if it is loaded lazily."""
         return load_command(self._places[cmd_name]) if cmd_name in self._places else super().get_command(ctx, cmd_name)

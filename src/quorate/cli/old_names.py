@@ -1,4 +1,4 @@
-"""Translate a command line with the deprecated names of 1.x, before click parses it."""
+"""Translates the deprecated command and option names of 1.x, before click parses the command line."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quorate.model.old_names import COMMANDS, OPTIONS
 
 
 def translate(root: click.Command, given: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    """Return the arguments with current names, and the replacement of each old name that they contained."""
+    """Replace deprecated 1.x names in the arguments. Return the new arguments and a map of the replacements."""
     words, replaced = list(given), dict[str, str]()
     if matches := [old for old in COMMANDS if words[: len(old.split())] == old.split()]:
         old = max(matches, key=len)

@@ -1,4 +1,4 @@
-"""Reach machines over ssh that need not be nodes: to validate them, and to make a cluster of them."""
+"""Runs commands over ssh on machines that need not be nodes yet, for validation and cluster creation."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from quorate.node.validation.joining import RunningCluster
 
 SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
-"""The default command that runs another command on a machine. With BatchMode, ssh never asks a question."""
+"""The default ssh command. With BatchMode, ssh never prompts."""
 
 
 def host_names(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:
-    """Refuse each HOST that ssh would take for an option. Such an option can run any command."""
+    """Reject HOST arguments that ssh would parse as options, which could run arbitrary commands."""
     if wrong := [host for host in hosts if host.startswith("-") or machine_of(host).startswith("-")]:
         from quorate.model.problems import Refused, error, quoted
 
@@ -32,20 +32,20 @@ def host_names(_context: click.Context, _parameter: click.Parameter, hosts: tupl
 
 
 def ssh_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the options that say how a command reaches each HOST."""
+    """Add the options `--ssh` and `--sudo` to a command."""
     sudo = click.option("--sudo", is_flag=True, help="Become root on each HOST, without a password.")
     words = "Use this command instead of ssh."
     return sudo(click.option("--ssh", default=SSH, callback=not_empty, metavar="COMMAND", help=words)(function))
 
 
 class Ssh(NamedTuple):
-    """How commands reach other machines."""
+    """The ssh command and sudo setting with which commands run on other machines."""
 
     command: str
     uses_sudo: bool
 
     def on(self, host: str, words: Sequence[str]) -> tuple[str, ...]:
-        """Return the command that runs another one on a host, such as root@n1. This machine needs no ssh."""
+        """Return the argv that runs `words` on a host such as root@n1. For this machine, ssh is omitted."""
         sudo = ("sudo", "-n") if self.uses_sudo else ()
         if machine_of(host) in {socket.gethostname(), "localhost"} and (host == machine_of(host) or os.geteuid() == 0):
             own = python_module("quorate", *words[1:]) if words[0] == "quorate" else words
@@ -54,12 +54,12 @@ class Ssh(NamedTuple):
 
 
 def machine_of(host: str) -> str:
-    """Return the name of the machine in `USER@NAME`."""
+    """Return the host name of `USER@HOST`."""
     return host.rpartition("@")[2]
 
 
 def say_step(text: str) -> None:
-    """Print what a long command does at the moment."""
+    """Print a progress message to standard error."""
     say(text, err=True)
 
 
@@ -69,7 +69,7 @@ def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def answer_words(storage: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the words after `quorate` with which a machine takes part in a validation, over its input and output."""
+    """Return the `quorate` arguments that make a machine serve validation requests on stdin and stdout."""
     return ("validate", "--answer", *storage_options(storage))
 
 
@@ -81,7 +81,7 @@ async def measure(
     *,
     reserve: bool = False,
 ) -> Measurements:
-    """Measure these machines and the networks between them. Without `hosts`, measure this machine."""
+    """Run the validation measurements on these machines and between them, or else only on this machine."""
     from quorate.core.validation.measurements import Measurements
     from quorate.model.base import replace
     from quorate.node.config.paths import FilePaths

@@ -1,7 +1,6 @@
 """Converts property values from the command line to the type of the property.
 
-If a value does not have the right type, it is sent as text. The cluster then reports the wrong value together with all
-other errors.
+A value that cannot be converted is sent as text, so that the cluster reports it together with all other errors.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
 def parse_properties(option: str, given: Iterable[str], find: Find) -> dict[str, PropertyValue]:
-    """Return the values of `NAME=VALUE` options.
+    """Parse `NAME=VALUE` arguments into typed property values. Raise Refused for a secret property.
 
     `NAME=` without a value restores the default of the property. `find` returns the definition of a property.
     """
@@ -35,7 +34,7 @@ def parse_properties(option: str, given: Iterable[str], find: Find) -> dict[str,
 
 
 def change_properties(session: Session, kind: str, option: str, given: Iterable[str], *path: str) -> NoReturn:
-    """Ask the cluster to change common properties of an object, and print the result.
+    """Set common properties of an object from `NAME=VALUE` arguments, print the result, and exit.
 
     `kind` is the class of the object, and `given` contains the values of the option or argument `option`.
     """
@@ -47,9 +46,9 @@ def change_properties(session: Session, kind: str, option: str, given: Iterable[
 
 
 def secret_properties(given: Iterable[str], find: Find) -> dict[str, PropertyValue]:
-    """Return the values of `NAME=FILE` options.
+    """Read secret property values from the files in `NAME=FILE` arguments.
 
-    A property that is a string gets the first line of the file, and a property that is a list gets every line.
+    A string property gets the first line of its file, and a list property gets every line.
     """
     made: dict[str, PropertyValue] = {}
     for name, path in parse_pairs("--secret-file", given).items():

@@ -1,4 +1,4 @@
-"""Asks the user a question. No other module of the command line does."""
+"""Interactive prompts. All prompts of the CLI go through this module."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from quorate.model.text.formatting import printable_text
 
 
 def ask(question: str, option: str, *, is_secret: bool = False, twice: bool = False) -> str:
-    """Return the answer from the terminal, or from standard input. With `twice`, the user must repeat the answer.
+    """Prompt the user, and return the input. With `twice`, the user must enter it twice.
 
-    Raise Refused if the input ends without an answer, as in a script. The error proposes `option` instead.
+    Raise Refused at end of input, as in a script. The error suggests using `option` instead.
     """
     from quorate.model.problems import Refused, error
 
@@ -26,5 +26,5 @@ def ask(question: str, option: str, *, is_secret: bool = False, twice: bool = Fa
         if not isinstance(end.__context__, EOFError):
             raise  # the user has interrupted the command
         if not is_secret:
-            say("", err=True)  # end the line with the question
+            say("", err=True)  # end the prompt's line
         raise unanswered from None

@@ -1,4 +1,4 @@
-"""Restart or rebuild replicas from the command line, with progress."""
+"""Restarts or rebuilds database replicas, and shows the progress."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PROGRESS_S: Final = 3.0
 POLL_S: Final = 0.25
 _ON_THE_WAY: Final = ("answered", "silent", "catching_up")
 _MOVE: Final = ""
-"""The step that moves the primary. Each other step is the name of a node whose replica restarts."""
+"""The switchover in a list of rolling restart steps. Every other step is the name of a node."""
 
 
 def replicas_of(session: Session, group: str) -> ReplicationView:
@@ -37,13 +37,16 @@ def replicas_of(session: Session, group: str) -> ReplicationView:
 
 
 def change_replica(session: Session, group: str, node: str, verb: Literal["restart", "rebuild"]) -> ChangeResponse:
-    """Restart or rebuild one replica. If that fails, the answer says why."""
+    """Restart or rebuild the replica on one node, printing its progress. Return the cluster's response."""
     request = partial(session.change, "POST", "groups", group, f"{verb}-replica", body=ReplicaChoice(node=node))
     return asyncio.run(_with_progress(request, Session(as_json=False, endpoint=session.endpoint), group, node))
 
 
 def restart_all(session: Session, group: str) -> ChangeResponse:
-    """Restart each replica, and then move the primary. Return the answer to the last step. Raise Refused."""
+    """Do a rolling restart: restart each standby, then switch over. Return the last response.
+
+    Raise Refused if a step is not possible.
+    """
     found = replicas_of(session, group)
     primary = next((one.node for one in found.replicas if one.role == "primary"), "")
     others = [one.node for one in found.replicas if one.node != primary and one.role != "node_down"]
@@ -51,7 +54,7 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
         raise Refused(
             [error("restart_with_stalled_replica", group=group, node=one.node, why=one.detail) for one in stalled]
         )
-    # The previews refuse before any restart.
+    # Preview all steps first, so that a refusal comes before any restart.
     asked = [
         session.change("POST", "groups", group, "restart-replica", body=ReplicaChoice(node=node), preview=True)
         for node in others
@@ -75,7 +78,7 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
 
 
 def _take_steps(session: Session, group: str, primary: str, steps: list[str]) -> ChangeResponse:
-    """Take the steps until one is not done, and return the last answer. `steps` keeps those that are not done."""
+    """Run the steps until one does not complete. Completed steps are removed from `steps`, except the last."""
     again = ""
     while True:
         if steps[0] == _MOVE:
@@ -94,7 +97,6 @@ def _take_steps(session: Session, group: str, primary: str, steps: list[str]) ->
 
 
 def _unfinished(group: str, steps: list[str]) -> Problem:
-    """Return a warning that names the step which goes on in the cluster, and the commands for the later steps."""
     name, (current, *later) = quote(group), steps
     commands = [
         f"quorate group move {name} --wait" if step == _MOVE else f"quorate replica restart {name} --node {step} --wait"
@@ -110,7 +112,7 @@ def _unfinished(group: str, steps: list[str]) -> Problem:
 
 
 def _when_all_follow(session: Session, group: str) -> ReplicationView:
-    """Return the replicas as soon as none of them is on its way to the new primary, or when the time is over."""
+    """Wait until no replica is still catching up with the new primary, or until the timeout."""
     deadline_s = time.monotonic() + session.timeout_s
     while True:
         found = replicas_of(session, group)
@@ -125,7 +127,7 @@ def _state(found: ReplicationView, node: str) -> str:
 
 
 async def _with_progress(request: Callable[[], ChangeResponse], own: Session, group: str, node: str) -> ChangeResponse:
-    """Print each new state of the replica while the request waits. `own` is a second session, for the questions."""
+    """`own` is a second session, which polls the replica's state while the request blocks."""
     waiting, said = start_thread(request, daemon=True), "complete"  # Ctrl-C must not wait for this thread
     with contextlib.closing(own):
         while not (await asyncio.wait({waiting}, timeout=PROGRESS_S))[0]:

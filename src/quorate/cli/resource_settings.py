@@ -21,7 +21,7 @@ HEALTH_CHECK_HELP: Final = (
 
 
 def common_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add one option for each common property: `--restart-delay-ms`, also known as `--RestartDelay`.
+    """Add one option for each common resource property, such as `--restart-delay-ms` or `--RestartDelay`.
 
     The help shows only `--health-check`. `quorate config show resource` describes all of them.
     """
@@ -35,10 +35,10 @@ def common_options(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def finder_of_type(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
-    """Return the function that finds the properties of a type, with their names and kinds.
+    """Return a function that looks up the property definitions of a resource type by name.
 
-    The cluster is asked first, because the code of a type loads slowly. It shows only installed types, and so not a
-    unit that the answering node lacks. If this machine does not know the type either, the function finds nothing.
+    The cluster is queried first, because importing a type is slow. If the responding node lacks the type, the local one
+    is used. If there is none either, the function always returns None.
     """
     from quorate.model.problems import Refused
     from quorate.schema.resource_types import TypeView
@@ -59,9 +59,9 @@ def finder_of_type(session: Session, type_name: str) -> Callable[[str], Property
 
 
 def finder_of(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:
-    """Return the function that finds the properties of an existing resource's type.
+    """Return a function that looks up the property definitions of an existing resource's type by name.
 
-    If the resource does not exist, the function finds nothing.
+    If the resource does not exist, the function always returns None.
     """
     from quorate.model.problems import Refused
     from quorate.schema.objects import ResourceView
@@ -79,9 +79,10 @@ def resource_properties(
     options: dict[str, str | None],
     find: Callable[[str], PropertyDefinition | None],
 ) -> tuple[dict[str, PropertyValue], dict[str, PropertyValue]]:
-    """Return the given values: first of the properties of the resource type, then of the common properties.
+    """Parse a resource's property arguments into (type-specific, common) values. Raise Refused.
 
-    `given` can have both. `options` has the values of the options for common properties. Raise Refused.
+    `given` holds `NAME=VALUE` of either kind, `secrets` holds `NAME=FILE`, and `options` the options for common
+    properties.
     """
 
     def find_shared(name: str) -> PropertyDefinition | None:

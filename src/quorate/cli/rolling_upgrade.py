@@ -1,4 +1,4 @@
-"""Go from node to node: run a command for each, let the node use the new version, and wait for the redundancy."""
+"""The rolling upgrade: upgrades one node at a time, and waits for redundancy before each."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ def unknown_placeholders(command: str) -> list[str]:
 
 
 def shell_operators(command: str) -> list[str]:
-    """Return the parts of a command that only a shell understands, such as `|` or `&&`. Quoted ones do not count."""
+    """Return the unquoted shell operators in a command, such as `|` or `&&`."""
     return [word for word in _QUOTED.sub("_", command).split() if _OPERATOR.fullmatch(word)]
 
 
 class RollingUpgrade(LocalValue):
-    """Upgrades one node after the other. It stops before a step that would cost redundancy."""
+    """Upgrades one node at a time. It aborts before a step that would cause an outage or lose the quorum."""
 
     session: Session
     command: str
@@ -44,12 +44,11 @@ class RollingUpgrade(LocalValue):
     reboot: str
     """The command that reboots the machine of a node, or empty to restart only Quorate."""
     then: Literal["restart", "continue", "nothing"]
-    """What follows the command: restart the node, continue with the installed version while all groups run on, or
-    nothing."""
+    """What follows the command: restart the node, upgrade it in place while its groups keep running, or nothing."""
     accepts_outage: bool
     """True if groups may be offline meanwhile."""
     timeout_s: float
-    """The longest wait for each step, in seconds."""
+    """Timeout for each step, in seconds."""
     say: Callable[[str], None]
 
     def order(self) -> list[NodeView]:
@@ -78,7 +77,7 @@ class RollingUpgrade(LocalValue):
         self.say(f"{node.name}: up again")
 
     def _continue(self, name: str) -> None:
-        """Let the node continue with the installed version. Raise Refused if it keeps its previous version."""
+        """Raise Refused if the node keeps its previous version."""
         self.say(f"{name}: continues with the installed version; its groups run on")
         self.session.wait_s, began_s = self.timeout_s, time.monotonic()
         changed = self.session.change("POST", "nodes", name, "upgrade")
@@ -88,7 +87,6 @@ class RollingUpgrade(LocalValue):
         self.say(f"{name}: upgraded")
 
     def _until_ready(self, name: str) -> None:
-        """Wait until the cluster can do without the node."""
         why = list[str]()
 
         def is_ready() -> bool:
@@ -137,7 +135,7 @@ class RollingUpgrade(LocalValue):
         self.session.change("POST", "nodes", name, "resume", body=ResumeRequest())
 
     def _wait(self, name: str, what: str, condition: Callable[[], bool], why: Callable[[], str] = str) -> None:
-        """Wait until a condition is met. Raise Refused if that takes too long."""
+        """Raise Refused on timeout."""
         began_s = time.monotonic()
         while not _try(condition):
             if time.monotonic() > began_s + self.timeout_s:
@@ -146,12 +144,11 @@ class RollingUpgrade(LocalValue):
 
 
 def _stopped(node: str, why: str, began_s: float) -> Refused:
-    """Return the error that ends the upgrade, with the time that has really passed."""
     return Refused([error("upgrade_stopped", node=node, why=why, seconds=f"{time.monotonic() - began_s:.0f}")])
 
 
 def _try(condition: Callable[[], bool]) -> bool:
-    """Return the condition, or False if the cluster does not answer now. The node that restarts may have answered."""
+    """Treat a failed request as False, because the responding node may be the one that restarts."""
     try:
         return condition()
     except CallFailed:
@@ -159,7 +156,7 @@ def _try(condition: Callable[[], bool]) -> bool:
 
 
 def obstacles(status: ClusterStatus, loss: Preview, name: str) -> list[str]:
-    """Return why the cluster cannot do without a node now. `loss` is what the loss of the node would do."""
+    """Return the reasons why a node cannot be taken down now, if any. `loss` predicts its failure."""
     others = [node.name for node in status.nodes if node.name != name and node.state not in {"up", "paused"}]
     found = [f"{join_names(others)} {'is' if len(others) == 1 else 'are'} not up"] if others else []
     unserved = [group.name for group in status.groups if group.desired_state == "online" and group.state != "online"]

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def read_secret(option: str, path: str) -> list[str]:
-    """Return the lines of a file, which must not be empty. `-` means standard input. Raise Refused."""
+    """Return the lines of a secret's file, or of standard input for `-`. Raise Refused if it is empty."""
     lines = read_text(path).splitlines()
     if not lines or not lines[0]:
         from quorate.model.problems import Refused, error
@@ -55,16 +55,16 @@ secret_file_option = click.option(
 
 
 def token_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the options with which a join token can be given."""
+    """Add the TOKEN argument and the `--token-file` option to a command."""
     value = click.argument("token", required=False)
     of_file = click.option("--token-file", metavar="FILE", help="Read the token from this file. `-`: standard input.")
     return value(of_file(function))
 
 
 def join_token(value: str | None, path: str | None) -> str:
-    """Return the join token. If the user wrote `-`, ask for the token, or read it from standard input.
+    """Return the join token from the argument or the file. For `-`, prompt or read standard input.
 
-    Raise Refused.
+    Raise Refused unless exactly one of them is given.
     """
     if (value is None) == (path is None):
         from quorate.model.problems import Refused, error
@@ -76,7 +76,7 @@ def join_token(value: str | None, path: str | None) -> str:
 
 
 def pass_phrase_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the two options with which the passphrase of a backup can be given."""
+    """Add the options `--passphrase` and `--passphrase-file` to a command."""
     of_file = click.option(
         "--passphrase-file",
         "pass_phrase_file",
@@ -90,7 +90,10 @@ def pass_phrase_options(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: bool = False) -> str:
-    """Return the key that is made from the passphrase of a backup, or "" without a passphrase. Raise Refused."""
+    """Derive a backup's encryption key from the user's passphrase. Return "" if none is given.
+
+    Raise Refused if the passphrase is unusable.
+    """
     from quorate.adapters.encryption import pass_phrase_key
     from quorate.model.problems import Refused, error
     from quorate.ports.secret_keys import CannotDecrypt
@@ -109,7 +112,7 @@ def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: b
 
 
 def secrets_in(given: tuple[str, ...]) -> dict[str, str]:
-    """Return the first line of each file of the option --secret-file, by the name of the secret. Raise Refused."""
+    """Read the secrets of `--secret-file NAME=FILE` options: the first line of each file. Raise Refused."""
     return {
         name: read_secret(f"--secret-file {name}", path)[0]
         for name, path in parse_pairs("--secret-file", given).items()

@@ -1,6 +1,6 @@
-"""The parts that all commands have in common: options, connection, output and exit statuses.
+"""What all commands share: common options, the connection, output and exit statuses.
 
-Modules that take time to load are loaded when a command runs, so that `--help` and completion are fast.
+Slow modules are imported only when a command runs, so that `--help` and completion are fast.
 """
 
 from __future__ import annotations
@@ -31,31 +31,30 @@ T = TypeVar("T")
 V = TypeVar("V", bound="Value")
 
 SERVICE_RESTART_S = 20.0
-"""Seconds in which the daemon of an upgraded node must respond again."""
+"""How long to retry requests while the daemon of an upgraded node restarts."""
 
 
 @dataclass(kw_only=True)
 class Session:
-    """One run of one command, with its common options, its connection and its output."""
+    """The state of one CLI invocation: its common options, its connection and its output format."""
 
     as_json: bool
     endpoint: str = ""
     reason: str = ""
     preview: bool = False
-    """If true, the command changes nothing, and shows what would happen."""
+    """True for a dry run."""
     timeout_s: float = 0.0
     wait_s: float | None = None
-    """The longest wait until a change has taken effect. None means not to wait."""
+    """How long to wait for a change to take effect. None means not to wait."""
     retry_for_s: float = 0.0
-    """For how many seconds a request is repeated if a node that has answered before does not answer any more."""
+    """For how many seconds a request is retried if the connection is lost."""
     warns_if_outdated: bool = False
-    """If true, print a warning if the node cannot reach the cluster database, because the node then shows old
-    states."""
+    """True to warn if the responding node cannot reach the cluster database, so that its data is stale."""
     _cluster: Cluster | None = field(default=None, init=False)
 
     @property
     def cluster(self) -> Cluster:
-        """Return the cluster that the endpoint belongs to."""
+        """Return the client for the cluster, creating it on first use."""
         if self._cluster is None:
             from quorate.cli.wait_for_service import wait_for_service
             from quorate.client import Cluster
@@ -76,7 +75,7 @@ class Session:
             print_problem(replace(outdated, severity=Severity.WARNING))
 
     def fetch(self, answer: type[V], *path: str, query: dict[str, str] | None = None) -> V:
-        """Return an answer of the cluster. `path` is the path of the route after `/v1`."""
+        """Send a GET request to the API route `path` (after `/v1`), and return the decoded response."""
         return self.cluster.fetch(answer, *path, query=query)
 
     def change(
@@ -88,9 +87,9 @@ class Session:
         preview: bool = False,
         **flags: bool,
     ) -> ChangeResponse:
-        """Ask the cluster for a change. With --wait, return when the change has taken effect.
+        """Send a request that modifies the cluster. With --wait, return when it has taken effect.
 
-        `flags` are parameters of the route that can be true or false.
+        `flags` are boolean query parameters.
         """
         parameters = {**(query or {}), **{name: "true" for name, value in flags.items() if value}}
         return self.cluster.change(
@@ -104,12 +103,15 @@ class Session:
         ).response
 
     def only_reads(self, condition: str, *names: str) -> None:
-        """Mark this form of a changing command as a query. Refuse the options of changes, and those in `names`."""
+        """Mark this invocation of a modifying command as read-only.
+
+        Raise Refused if it has an option that only applies to changes, such as --wait, or one of those in `names`.
+        """
         refuse_options(condition, "preview", "reason", "wait", "timeout_s", *names)
         self.warns_if_outdated = True
 
     def show(self, value: V, make_page: Callable[[V], Page] | None = None) -> None:
-        """Print an answer of the cluster, as text or as JSON. Without `make_page`, `output.views` makes the page."""
+        """Print an API response as text or JSON. `make_page` overrides the default text format."""
         if self.as_json:
             self.print_json(value)
         elif make_page is not None:
@@ -126,7 +128,10 @@ class Session:
         say_json(with_all_fields(value), indent=2)
 
     def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
-        """Print the result of a change, and exit with the exit status for this result."""
+        """Print the outcome of a change, and exit with the matching status.
+
+        `done`, `begun` and `failed` are the messages for a completed, an accepted and a failed change.
+        """
         if self.as_json:
             self.print_json(changed)
         else:
@@ -152,14 +157,14 @@ class Session:
         sys.exit(status)
 
     def close(self) -> None:
-        """Close the connection to the cluster. The next use of `cluster` makes a new connection."""
+        """Close the connection to the cluster. The next use of `cluster` reconnects."""
         if self._cluster is not None:
             self._cluster.close()
             self._cluster = None
 
 
 def print_problem(problem: Problem) -> None:
-    """Print one problem to standard error: its description, code, place and remedy."""
+    """Print an error or warning to standard error, with its code, location and remedy."""
     where = f" at {problem.where}" if problem.where else ""
     say(f"{problem.severity.value}: {problem.what} [{problem.code}{where}]", err=True)
     if problem.remedy:
@@ -169,7 +174,6 @@ def print_problem(problem: Problem) -> None:
 
 
 def _run(session: Session, function: Callable[[], R]) -> R:
-    """Run a command, and turn its errors into an exit status."""
     try:
         return function()
     except Exception as failure:
@@ -186,10 +190,9 @@ def _run(session: Session, function: Callable[[], R]) -> R:
 
 
 def not_empty(context: click.Context, parameter: click.Parameter, value: T) -> T:
-    """Refuse an empty value of an option whose absence has a meaning.
+    """A click callback that rejects an empty value for an option whose absence has a meaning.
 
-    An empty value usually comes from a variable of a script that is not set. In a list of names, `$A,$B` then becomes a
-    comma.
+    An empty value usually comes from an unset shell variable. In a list of names, `$A,$B` then becomes a comma.
     """
     given = value if isinstance(value, tuple) else (value,)
     is_empty = not all(str(entry).strip(" ,") for entry in given)
@@ -227,7 +230,7 @@ _TIMEOUT = click.option(
 
 
 def reads(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
-    """Make a command from a function that only reads from the cluster."""
+    """Decorate a read-only command: add `--json` and `--endpoint`, and pass it a `Session`."""
 
     @functools.wraps(function)
     def command(as_json: bool, endpoint: str, *args: P.args, **kwargs: P.kwargs) -> None:
@@ -238,7 +241,7 @@ def reads(function: Callable[Concatenate[Session, P], None]) -> Callable[..., No
 
 
 def changes(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
-    """Make a command from a function that changes the cluster, and can wait until the change has taken effect."""
+    """Decorate a modifying command: add `--dry-run`, `--wait` and other options, and pass it a `Session`."""
 
     @functools.wraps(function)
     def command(
@@ -255,14 +258,14 @@ def changes(function: Callable[Concatenate[Session, P], None]) -> Callable[..., 
         session = Session(
             as_json=as_json, endpoint=endpoint, reason=reason, preview=preview, timeout_s=timeout_s, wait_s=wait_s
         )
-        session.warns_if_outdated = preview  # a real change fails without the database, and says so
+        session.warns_if_outdated = preview  # without the cluster database, a real change fails anyway
         _run(session, lambda: function(session, *args, **kwargs))
 
     return _PREVIEW(_JSON(_ENDPOINT(_REASON(_WAIT(_TIMEOUT(command))))))
 
 
 def shows_live(function: Callable[[Session], None]) -> Callable[..., None]:
-    """Make a command from a function that shows the cluster in the terminal, and so has no output for scripts."""
+    """Decorate a full-screen command: add `--endpoint` but not `--json`, and pass it a `Session`."""
 
     @functools.wraps(function)
     def command(endpoint: str) -> None:
@@ -273,19 +276,19 @@ def shows_live(function: Callable[[Session], None]) -> Callable[..., None]:
 
 
 def ignore_agent(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the option that ignores what the type of a resource has against it."""
+    """Add the option `--ignore-agent`, which overrides a resource agent's rejection of the properties."""
     words = "Continue even if an agent or a node rejects the resource, or lacks the unit."
     return click.option("--ignore-agent", "ignore_agent", is_flag=True, help=words)(function)
 
 
 def ignore_locked(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the option that ignores the lock of a resource."""
+    """Add the option `--ignore-locked`, which overrides a lock that a resource holds, e.g. during a backup."""
     words = "Run the command even if a resource forbids it with a lock, for example during a backup of its data."
     return click.option("--ignore-locked", is_flag=True, help=words)(function)
 
 
 def refuse_options(condition: str, *names: str) -> None:
-    """Raise Refused if any of these options or arguments were given, because they have no effect in this case."""
+    """Raise Refused if the user gave any of the parameters `names`, which have no effect under `condition`."""
     context = click.get_current_context()
     given = [
         option.opts[0] if isinstance(option, click.Option) else option.human_readable_name.strip("[].")
@@ -317,7 +320,7 @@ def required(value: T | None, argument: str) -> T:
 
 
 def local(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
-    """Make a command from a function that uses only this machine, and no connection to a cluster."""
+    """Decorate a command that needs no cluster connection: add `--json`, and pass it a `Session`."""
 
     @functools.wraps(function)
     def command(as_json: bool, *args: P.args, **kwargs: P.kwargs) -> None:
@@ -328,7 +331,7 @@ def local(function: Callable[Concatenate[Session, P], None]) -> Callable[..., No
 
 
 def parse_pairs(option: str, given: Iterable[str], form: str = "NAME=VALUE") -> dict[str, str]:
-    """Return the values of `NAME=VALUE` options by their names. Raise Refused."""
+    """Parse `NAME=VALUE` arguments into a dictionary. Raise Refused for malformed or duplicate ones."""
     from quorate.model.problems import Refused, error, limited_problems, quoted
 
     found: dict[str, str] = {}
@@ -349,5 +352,5 @@ def parse_pairs(option: str, given: Iterable[str], form: str = "NAME=VALUE") -> 
 
 
 def split_names(text: str) -> tuple[str, ...]:
-    """Return the names in a text, which are separated by commas."""
+    """Split a comma-separated list of names, dropping empty entries."""
     return tuple(entry.strip() for entry in text.split(",") if entry.strip())

@@ -1,9 +1,9 @@
-"""Waits until a node has stopped or restarted, although a node cannot report its own end.
+"""Waits until a node has stopped or restarted, which the node cannot report itself.
 
-The command sends further requests to the node, and their errors show if the node has stopped.
+The command keeps sending requests to the node, and their errors show whether it has stopped.
 
-On its own machine, a node has stopped when its sentinel has ended, because the sentinel ends last. From another
-machine, only a refused connection proves that the node has stopped, because silence can be a fault of the network.
+On the local machine, a node has stopped when its sentinel has exited, because the sentinel exits last. From another
+machine, only a refused connection proves it, because a timeout can be a network fault.
 """
 
 from __future__ import annotations
@@ -18,11 +18,10 @@ if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse
 
 POLL_S: Final = 0.2
-"""The time between two checks, in seconds."""
 
 
 def finish_after(session: Session, changed: ChangeResponse, done: str, has_ended: Callable[[], bool]) -> NoReturn:
-    """Wait until `has_ended` returns True or the timeout is over. Then print the result and end the command."""
+    """Poll until `has_ended` returns True or the timeout expires. Then print the result and exit."""
     from quorate.model.base import replace
 
     end = time.monotonic() + (session.wait_s or 0.0)
@@ -34,7 +33,7 @@ def finish_after(session: Session, changed: ChangeResponse, done: str, has_ended
 
 
 def node_ended(session: Session, *, here: bool) -> bool:
-    """Return True if the node that has answered before has stopped. `here` is true if it ran on this machine."""
+    """Return True if the node that this session talks to has stopped. `here` means that it is local."""
     from quorate.client import CallFailed
     from quorate.schema.objects import WhoAmI
 
@@ -46,19 +45,19 @@ def node_ended(session: Session, *, here: bool) -> bool:
 
 
 def node_restarted(session: Session, name: str, previous: str) -> bool:
-    """Return True if the node is up again, with another incarnation than `previous`."""
+    """Return True if the node has rejoined the cluster since its incarnation `previous`."""
     from quorate.client import CallFailed
     from quorate.schema.objects import NodeView
 
     try:
         node = session.fetch(NodeView, "nodes", name)
-    except CallFailed:  # the node that answers may be the one that restarts
+    except CallFailed:  # the responding node may be the one that restarts
         return False
     return node.incarnation != previous and node.state in {"up", "paused", "draining"}
 
 
 def has_stopped(problem: CallFailed, *, here: bool) -> bool:
-    """Return True if this failure shows that the node has stopped. `here` is true if the node ran on this machine."""
+    """Return True if a failed request proves that the node has stopped. `here` means that it is local."""
     from quorate.client import NoConnection
     from quorate.node.config.paths import FilePaths
     from quorate.node.hardening import is_locked

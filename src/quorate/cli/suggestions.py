@@ -1,4 +1,4 @@
-"""Find the command that somebody means who has typed a word of another program, such as `pcs`."""
+""" "Did you mean" suggestions for unknown commands, including those of other tools such as `pcs`."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _SAME_MEANING: Final = (
     ("maintenance", "unmanage", "manage", "unmaintenance"),
     ("restart", "reboot", "reload"),
 )
-"""Verbs with nearly the same meaning. Of those that a noun has, the first one is suggested."""
+"""Groups of synonymous subcommand names. The first one that exists is suggested."""
 ELSEWHERE: Final = {
     **{verb: f"group {verb} GROUP" for verb in ("start", "stop", "restart", "move")},
     **dict.fromkeys(("cluster status", "cluster show", "cluster state", "mon", "list", "show", "info"), "status"),
@@ -45,14 +45,13 @@ ELSEWHERE: Final = {
     "fence confirm": "node confirm-off NODE",
     "acl": "user list",
 }
-"""Commands that do not exist, each with the one that does the same. Both without the first word, `quorate`."""
+"""Maps commands that do not exist to their equivalents, both without the leading `quorate`."""
 
 
 def suggestion(noun: str, word: str, known: Collection[str], typed: Collection[str]) -> str:
-    """Return the command that is meant by an unknown word after `quorate NOUN`; empty if none is similar.
+    """Suggest a command for the unknown subcommand `word` of `quorate NOUN`, or return "".
 
-    `noun` is empty for the first word of a command. `known` are the words that may follow it. `typed` are all
-    words of the command.
+    `noun` is empty at the top level. `known` are the valid subcommands, and `typed` is the whole command line.
     """
     if word == "property" and (mode := next((one for one in typed if one.startswith("maintenance-mode=")), "")):
         return "quorate cluster maintenance" + " --off" * mode.endswith(("=", "=false"))

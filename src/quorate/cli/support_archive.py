@@ -1,7 +1,6 @@
-"""Collect what people need to find a fault into one archive: states, settings, facts and logs of all nodes.
+"""Collects the states, settings, system information and logs of all nodes into a support bundle.
 
-Each node removes the secrets before it answers. The clocks of the nodes are compared, so that the timeline has the
-lines of all nodes in the order in which they were written.
+Each node masks secrets before it responds. The timeline merges the logs of all nodes, corrected for clock skew.
 """
 
 from __future__ import annotations
@@ -47,19 +46,19 @@ ANSWERS: Final[tuple[tuple[str, type[Value]], ...]] = (
     ("alerts", AlertList),
     ("alert-receivers", AlertReceiverList),
 )
-"""The answers of the REST API that belong into the archive."""
+"""The API paths whose responses go into the bundle, each with its type."""
 
 
 class SupportArchive(MutableState):
-    """Collects the files of the archive."""
+    """Collects the files of a support bundle, and writes them as a tar archive."""
 
     cluster: Cluster
     limit_bytes: int
-    """The largest size of all logs together, after they were compressed."""
+    """The maximum total size of the compressed logs."""
     since_s: float
-    """Older log lines are left out if possible. Seconds since 1970."""
+    """The Unix time before which log lines are left out if possible."""
     report: Callable[[str], None]
-    """Gets a sentence about the progress."""
+    """Called with each progress message."""
     files: dict[str, bytes] = {}
     missing: list[str] = []
     """What could not be collected, with the reason."""
@@ -67,7 +66,7 @@ class SupportArchive(MutableState):
     """How far the clock of each node is ahead of this machine's clock, in seconds."""
 
     def collect(self) -> None:
-        """Ask the cluster and all its nodes. What does not answer is noted, and left out."""
+        """Fetch diagnostics from the cluster and all nodes. Failed requests are recorded in `missing`."""
         for name, kind in ANSWERS:
             self.report(f"asking for {name}")
             if (answer := self._try(name, lambda name=name, kind=kind: self.cluster.fetch(kind, name))) is None:  # type: ignore[misc]
@@ -110,7 +109,7 @@ class SupportArchive(MutableState):
             self.files[f"{node}/logs/{name}"] = b"".join(texts)
 
     def _timeline(self) -> Iterator[str]:
-        """Yield the lines of all services and sentinels, sorted by time. The times are those of this machine."""
+        """Yield the log lines of all daemons and sentinels, sorted by time on this machine's clock."""
         lines = list[tuple[float, str, str]]()
         for name, text in self.files.items():
             node, _, log = name.partition("/logs/")
@@ -124,7 +123,6 @@ class SupportArchive(MutableState):
             yield f"{datetime.fromtimestamp(at_s, UTC):%Y-%m-%d %H:%M:%S.%f}  {node:{width}}  {words}\n"
 
     def _contents(self, status: ClusterStatus) -> str:
-        """Return the list of what the archive contains."""
         lines = [f"Support archive of cluster {status.name}, made {datetime.now(UTC):%Y-%m-%d %H:%M} UTC.", ""]
         lines += [
             "Stored secrets and private keys were replaced by ***, where Quorate could recognise them.",
@@ -140,7 +138,7 @@ class SupportArchive(MutableState):
         return "\n".join(lines) + "\n"
 
     def write(self, path: Path) -> None:
-        """Write the archive. Only its user can read it. Raises OSError."""
+        """Write the archive to a new file with mode 0600. Raises OSError."""
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
             try:
                 with tarfile.open(fileobj=target, mode="w:gz") as archive:
@@ -153,19 +151,19 @@ class SupportArchive(MutableState):
                 raise
 
     def summary(self) -> str:
-        """Return in one line what was collected."""
+        """Return a one-line summary with the numbers of nodes, files and timeline lines."""
         lines = self.files.get("timeline.txt", b"").count(b"\n")
         found = (pluralize(len(self.clocks), "node"), pluralize(len(self.files), "file"), pluralize(lines, "line"))
         return f"{', '.join(found)} in the timeline"
 
 
 def now_s() -> float:
-    """Return the wall time of this machine, in seconds since 1970."""
+    """Return the current Unix time."""
     return datetime.now(UTC).timestamp()
 
 
 def _entry(line: bytes) -> tuple[float, str] | None:
-    """Return the time and the words of a line of a service or a sentinel. Return None if it is no such line."""
+    """Return the time and text of a daemon's or sentinel's log line, or None for any other line."""
     try:
         if not line.startswith(b"{"):
             stamp, _, words = line.decode(errors="replace").partition(" ")
@@ -180,6 +178,5 @@ def _entry(line: bytes) -> tuple[float, str] | None:
 
 
 def _began_before(text: bytes, since_s: float) -> bool:
-    """Return True if the part of a log begins with a line that is older than this time."""
     first = next((found for line in text.splitlines()[:50] if (found := _entry(line)) is not None), None)
     return first is not None and first[0] < since_s

@@ -1,8 +1,8 @@
-"""Prints all text of the command line.
+"""Prints all output of the CLI.
 
-No other module prints, except `quorate.start`, whose text the service has made safe. Names, reasons and the output of
-programs come from other people. Therefore every text is made safe first (`model.text.formatting`). Characters that the
-terminal cannot show are replaced by others.
+No other module prints, except `quorate.start`, whose text the daemon has sanitized. Names, reasons and program output
+are untrusted, so all text is sanitized first (`model.text.formatting`). Characters that the terminal cannot show are
+replaced.
 """
 
 from __future__ import annotations
@@ -30,17 +30,16 @@ _SAME_WIDTH: Final = {
 _ERRORS: Final = "quorate.replace"
 _ERRORS_ON_SCREEN: Final = "quorate.replace_with_same_width"
 _ASCII: Final = "quorate_ascii"
-"""The name of an encoding that differs from ASCII only in its name. If a stream uses the encoding ASCII, click assumes
-an error and writes UTF-8."""
+"""An alias of ASCII. If a stream's encoding is named ASCII, click assumes a misconfiguration and writes UTF-8."""
 
 
 def say(text: str, *, err: bool = False) -> None:
-    """Print one line of text, which is made safe for terminals."""
+    """Print one line, with control characters sanitized."""
     click.echo(printable_text(text), err=err)
 
 
 def write_file_text(text: str) -> None:
-    """Write the text of a file to standard output. Only for a terminal is it made safe, so that no file loses text."""
+    """Write a file's content to standard output. It is sanitized only for a terminal, so pipes get it intact."""
     if sys.stdout.isatty():
         say(text.rstrip("\n"))
     else:
@@ -53,7 +52,7 @@ def say_json(value: object, indent: int | None = None, *, err: bool = False) -> 
 
 
 def print_page(page: Page) -> None:
-    """Print a page: in colour if standard output is a terminal and NO_COLOR is not set."""
+    """Print formatted output, in color if standard output is a terminal and NO_COLOR is not set."""
     from quorate.output.render import plain_lines, print_colored
 
     if sys.stdout.isatty() and not os.environ.get("NO_COLOR"):
@@ -64,13 +63,13 @@ def print_page(page: Page) -> None:
 
 
 def say_progress(text: str) -> None:
-    """Replace the last line of a terminal on standard error. If standard error is a file, print nothing."""
+    """Overwrite the current line of standard error with a progress message, if it is a terminal."""
     if sys.stderr.isatty():
         click.echo(f"\r{printable_text(text)}", nl=False, err=True)
 
 
 def replace_unprintable_characters() -> None:
-    """From now on, replace characters that the terminal's encoding lacks, so that printing does not fail."""
+    """Make stdout and stderr replace characters that their encoding lacks, instead of raising an error."""
     codecs.register_error(_ERRORS, _replaced)
     codecs.register(_ascii)
     # With LC_ALL=C, Python writes UTF-8, although the administrator has asked for ASCII.
@@ -81,7 +80,7 @@ def replace_unprintable_characters() -> None:
 
 
 def keep_columns() -> None:
-    """From now on, replace a character that the terminal lacks by exactly one other, because a screen has columns."""
+    """Make stderr replace each unencodable character by exactly one other, so that columns stay aligned."""
     codecs.register_error(_ERRORS_ON_SCREEN, _replaced_one_by_one)
     if isinstance(sys.stderr, io.TextIOWrapper):  # textual draws on standard error
         sys.stderr.reconfigure(errors=_ERRORS_ON_SCREEN)

@@ -1,7 +1,7 @@
-"""Waits while the service of this node is starting, so that a command does not report that this machine runs no node.
+"""Waits while the local daemon is starting, so that a command does not report that no node runs here.
 
-When a node starts, the other nodes see it shortly before it accepts commands, because it opens its sockets only when
-its lease is safe. If a script sends a command to the node at that moment, the command must still reach the cluster.
+Other nodes see a starting node shortly before it accepts commands, because it opens its sockets only when its lease is
+safe. A command that a script sends at that moment must still reach the cluster.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ ASK_AGAIN_S: Final = 0.05
 
 
 def wait_for_service(file_paths: FilePaths, *, pause: Callable[[float], None] = time.sleep) -> None:
-    """Return when this machine's service answers, when this machine runs no node, or after `START_TIMEOUT_S`."""
+    """Wait until the local daemon accepts connections, at most `START_TIMEOUT_S`, if a node runs here."""
     attempts = 0
     while (
         not _listens(file_paths.daemon_socket) and attempts * ASK_AGAIN_S < START_TIMEOUT_S and _node_runs(file_paths)
@@ -46,11 +46,11 @@ def _node_runs(file_paths: FilePaths) -> bool:
     try:
         return is_locked(file_paths.sentinel_lock) or (file_paths.identity.exists() and _systemd_starts_it())
     except PermissionError:
-        return False  # a user without this permission uses a profile instead
+        return False  # a user without this permission uses a client context instead
 
 
 def _systemd_starts_it() -> bool:
-    """Return True also before the sentinel has its lock: right after `systemctl start`, or after a crash or a drill."""
+    """Covers the time before the sentinel has its lock: after `systemctl start`, a crash or a drill."""
     from quorate.runtime.child_programs import ChildProgram
 
     if not Path("/run/systemd/system").exists():

@@ -41,20 +41,19 @@ MAX_POLL_S: Final = 15.0
 
 
 def is_idempotent(path: Sequence[str]) -> bool:
-    """Return True if a change at this path is idempotent: it is made only once, however often it is sent.
+    """Return True if a modifying request to this API path can be retried safely, using a change id.
 
-    A node that stops or restarts executes the request itself, and cannot be sent it again.
+    The stop or restart of a node cannot: that node executes the request itself, and cannot be sent it again.
     """
     return path[0] != "nodes" or path[-1] not in {"stop", "restart"}
 
 
 def _page_query(**parameters: str | int | None) -> dict[str, str]:
-    """Return the query parameters for a page of a list."""
     return {name: str(value) for name, value in parameters.items() if value not in {"", None}}
 
 
 class ChangeRequest(LocalValue):
-    """The HTTP request for a change."""
+    """An HTTP request that modifies the cluster, kept so that it can be resent to poll for the outcome."""
 
     method: str
     path: str
@@ -109,7 +108,7 @@ class AsyncPendingChange:
 
 
 class AsyncCluster:
-    """A cluster, reached through any of its nodes.
+    """An asyncio client for a cluster, which it reaches through any of its nodes.
 
     Every method can raise Refused or CallFailed, whose subclasses say what is known about the request.
     """
@@ -128,7 +127,7 @@ class AsyncCluster:
         return (await self.fetch(NodeList, "nodes")).nodes
 
     async def checks(self) -> tuple[CheckView, ...]:
-        """Return all checks, with the result of each node."""
+        """Return all node checks, with their result on each node."""
         return (await self.fetch(CheckList, "checks")).checks
 
     async def groups(self, *, text: str = "", after: str = "", limit: int | None = None) -> tuple[GroupView, ...]:

@@ -37,7 +37,6 @@ def _run(work: Coroutine[Any, Any, R]) -> R:
 def _blocking(
     method: Callable[Concatenate[AsyncCluster, P], Coroutine[Any, Any, R]],
 ) -> Callable[Concatenate[Cluster, P], R]:
-    """Return the blocking form of a method."""
 
     @functools.wraps(method)
     def run(self: Cluster, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -49,7 +48,6 @@ def _blocking(
 def _changing(
     method: Callable[Concatenate[AsyncCluster, P], Coroutine[Any, Any, AsyncPendingChange]],
 ) -> Callable[Concatenate[Cluster, P], PendingChange]:
-    """Return the blocking form of a method that changes the cluster."""
 
     @functools.wraps(method)
     def run(self: Cluster, /, *args: P.args, **kwargs: P.kwargs) -> PendingChange:
@@ -83,9 +81,10 @@ class PendingChange:
 
 
 class Cluster:
-    """A cluster, reached through any of its nodes. Use it as a context manager, or call `close` at the end.
+    """A blocking client for a cluster. Use it as a context manager, or call `close` at the end.
 
-    In a program with asyncio, `async with` gives the same functions as coroutines, see `AsyncCluster`.
+    It reaches the cluster through any of its nodes. In a program with asyncio, `async with` gives the same functions as
+    coroutines, see `AsyncCluster`.
 
     Every method can raise Refused or CallFailed, whose subclasses say what is known about the request.
     """
@@ -99,7 +98,7 @@ class Cluster:
     ) -> None:
         """Prepare the connection, but send nothing yet. `open_cluster` describes `retry_for_s`.
 
-        `on_outdated` is called with the reason if a new connection leads to a node whose data are stale.
+        `on_outdated` is called with the reason if a new connection leads to a node whose data is stale.
         """
         self._on_outdated = on_outdated
         self._endpoints = tuple(endpoints)

@@ -57,8 +57,6 @@ NO_EVENT: Final = b": no event in time"
 
 
 class _Node(MutableState, eq=False):
-    """The connection to a node that has responded."""
-
     link: Link
     endpoint: Endpoint
     name: str
@@ -72,8 +70,6 @@ class _Node(MutableState, eq=False):
 
 
 class _Attempts(MutableState):
-    """The retry state of one request."""
-
     retry_for_s: float
     """For how many seconds the request is retried after the first failure."""
     end_s: float = 0.0
@@ -110,8 +106,8 @@ class Connection:
     ) -> None:
         """Prepare the connection, but send nothing yet.
 
-        If no node responds, although one has before, requests are retried for `retry_for_s` seconds. `on_outdated` is
-        called with the reason if a new connection leads to a node whose data are stale.
+        Once a connection has succeeded, failed requests are retried for `retry_for_s` seconds. `on_outdated` is called
+        with the reason if a new connection leads to a node whose data is stale.
         """
         self._on_outdated = on_outdated
         self._endpoints = list(endpoints)
@@ -136,9 +132,9 @@ class Connection:
             await self._leave(self._node)
 
     async def new_change_id(self) -> str:
-        """Return an id for a new change. Raise NoConnection.
+        """Return a new idempotency key for a change. Raise NoConnection.
 
-        The id contains the time of a node, because the clock of this machine may be wrong.
+        The id contains a timestamp from a node's clock, because the clock of this machine may be wrong.
         """
         node = await self.open()
         return create_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(RANDOM_BYTES))
@@ -242,7 +238,7 @@ class Connection:
             await self._link_type.pause(RECONNECT_PAUSE_S)
 
     async def _reach(self, attempts: _Attempts) -> _Node:
-        """Return a node that responds. Raise the request's failure if no node responds in time."""
+        """Raise the request's failure if no node responds within the retry period."""
         while True:
             if self._is_closed:
                 raise RuntimeError("the connection to the cluster is closed")
@@ -267,7 +263,6 @@ class Connection:
             await self._link_type.pause(RECONNECT_PAUSE_S)
 
     async def _connect(self, avoided: Collection[_Node]) -> _Node | NoConnection:
-        """Return a new connection to the first node that responds and is not avoided."""
         skipped, names = {node.endpoint.label for node in avoided}, {node.name for node in avoided}
         endpoints = [endpoint for endpoint in self._endpoints if endpoint.label not in skipped]
         timeout_s = FIRST_RESPONSE_TIMEOUT_S if len(endpoints) > 1 else RESPONSE_TIMEOUT_S

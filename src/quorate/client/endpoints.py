@@ -98,7 +98,7 @@ def find_cluster(given: str = "") -> list[Endpoint]:
 
 
 def endpoints_of(context: ClientContext, directory: Path) -> list[Endpoint]:
-    """Return the endpoints of a context that is saved in this directory."""
+    """Return the endpoints of a client context (saved addresses and credentials) stored in `directory`."""
     return [Endpoint(url, context=context, context_directory=directory) for url in context.endpoints]
 
 
@@ -142,9 +142,9 @@ def path_of(*parts: str) -> str:
 
 
 def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Problem:
-    """Return the problem that none of these endpoints responded.
+    """Build the error for a failure to connect to any of `endpoints`, naming the most specific cause.
 
-    `unknown` is an endpoint at which a server responded whose key the context does not know.
+    `unknown` is an endpoint whose server presented a public key that is not pinned in the client context.
     """
     if unknown:
         return error("server_key_unknown", where="endpoint", endpoint=unknown)

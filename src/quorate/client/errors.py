@@ -23,7 +23,7 @@ UNKNOWN_KEY = "the context does not know the key of the machine that responds"
 
 
 class CallFailed(Exception):
-    """The base class of all failures of a request, except refusals."""
+    """Base class of the errors of a valid request. An invalid or forbidden request raises Refused instead."""
 
     def __init__(self, problems: Iterable[Problem]) -> None:
         self.problems = tuple(problems)

@@ -46,7 +46,7 @@ def enroll_witness(token: JoinToken, request: WitnessRequest) -> WitnessResponse
 
 
 class _NotValidNow(OSError):
-    """Raised if a node's certificates match the token, but are not valid by this machine's clock."""
+    """A node's certificates match the token, but are outside their validity period by the local clock."""
 
     def __init__(self, now: str, begin: str, end: str) -> None:
         super().__init__(f"its certificate is valid from {begin} to {end}")
@@ -86,7 +86,6 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
 
 
 def _find_ca(fingerprint: bytes, endpoint: tuple[str, int]) -> str | OSError:
-    """Return the CA certificate of one node, or the reason why there is none that matches the token."""
     try:
         return _pinned_ca(*endpoint, fingerprint)
     except OSError as problem:
@@ -115,7 +114,6 @@ def _pinned_ca(host: str, port: int, fingerprint: bytes) -> str:
 
 
 def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
-    """Raise _NotValidNow if TLS would refuse these certificates because of the clock of this machine."""
     try:
         begins, ends = zip(*(parse_certificate(one).period for one in certificates), strict=True)
     except ValueError as problem:
@@ -140,7 +138,10 @@ def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:
 def enroll_with_retry(
     token: JoinToken, request: EnrolmentRequest, say: Callable[[str], None], pause: Callable[[float], None]
 ) -> EnrolmentResponse:
-    """Call `enroll`, and retry while the delay after a recent eviction lasts. Raise Refused or CallFailed."""
+    """Join the cluster as a node, retrying during its cooldown after an eviction.
+
+    Raise Refused or CallFailed. `say` reports the wait to the user, and `pause` sleeps.
+    """
     reported = False
     while True:
         try:

@@ -64,12 +64,12 @@ class Request(LocalValue, kw_only=True):
 
 
 class LinkLost(Exception):
-    """Raised if a node did not respond."""
+    """Raised if the connection to a node fails or times out before a response arrives."""
 
     def __init__(self, why: str, *, was_sent: bool, timed_out: bool) -> None:
         super().__init__(why)
         self.is_unknown = UNKNOWN_KEY in why
-        """True if a server responded, but the context does not know its key. Nothing was sent to it."""
+        """True if the server's public key is not pinned in the client context. Nothing was sent to it."""
         self.was_sent = was_sent
         """True if the node may have received the request."""
         self.timed_out = timed_out
@@ -151,7 +151,7 @@ class LineSplitter:
 
 @contextlib.contextmanager
 def as_link_lost() -> Iterator[None]:
-    """Convert `NoResponse` into `LinkLost`."""
+    """Re-raise the HTTP client's `NoResponse` as `LinkLost`."""
     try:
         yield
     except NoResponse as problem:

@@ -48,7 +48,7 @@ async def renew_context(
 async def _with_new_certificate(
     context: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
 ) -> ClientContext:
-    """Return the context with a new certificate for the user's key. Raise CorruptData or OSError."""
+    """Raise CorruptData or OSError if the renewal fails."""
     from quorate.adapters import pki
 
     request = pki.create_csr(context.key.encode(), "user").decode()

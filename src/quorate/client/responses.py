@@ -28,7 +28,7 @@ def decode_response(response: Response, kind: type[V]) -> V:
 
 
 def raise_problems(response: Response) -> None:
-    """Raise the exception that matches the status and the problems of an error response."""
+    """Raise the client exception that matches an HTTP error response. Do nothing for a successful one."""
     if response.status < 300:
         return
     try:

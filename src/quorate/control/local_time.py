@@ -21,7 +21,7 @@ NO_TIMES: Final[Mapping[int, float]] = MappingProxyType({})
 
 
 def zone_of(name: str) -> tzinfo | None:
-    """Return the time zone with this name, or None, which stands for this machine's zone, if there is none."""
+    """Return the time zone with this name, or None (meaning the system's zone) if the name is empty or unknown."""
     try:
         return ZoneInfo(name) if name else None
     except (ZoneInfoNotFoundError, ValueError):
@@ -31,7 +31,7 @@ def zone_of(name: str) -> tzinfo | None:
 def decision_time_at(
     view: ClusterView, wall_s: float, up_since_s: Mapping[int, float], joining_since_s: Mapping[int, float] = NO_TIMES
 ) -> DecisionTime:
-    """Build the `DecisionTime` for this Unix time."""
+    """Build the time inputs of placement decisions, such as the local hour, for the Unix time `wall_s`."""
     zone = zone_of(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)
@@ -40,9 +40,9 @@ def decision_time_at(
 
 
 def format_at_time(view: ClusterView, wall_s: float, at_s: float) -> str:
-    """Format a time in the cluster's time zone to end a sentence, such as " at 22:07" or " on 3 May at 22:07".
+    """Format `at_s` in the cluster's time zone as a sentence suffix: " at 22:07" or " on 3 May at 22:07".
 
-    A time after `wall_s` includes seconds, because users wait for it. The time 0.0 means unknown, and gives "".
+    `wall_s` is the current time. Future times include seconds. Return "" if `at_s` is 0, which means unknown.
     """
     if not at_s:
         return ""
@@ -54,7 +54,7 @@ def format_at_time(view: ClusterView, wall_s: float, at_s: float) -> str:
 
 
 def format_moment(view: ClusterView, wall_s: float, at_s: float) -> str:
-    """Format a time like `format_at_time`, to follow "since" or "until": "22:07" or "3 May at 22:07"."""
+    """Format `at_s` in the cluster's time zone as "22:07" or "3 May at 22:07". `wall_s` is the current time."""
     return format_at_time(view, wall_s, at_s)[len(" at ") :]
 
 

@@ -1,4 +1,4 @@
-"""Decide whether a drill may begin, when it has finished, and when it must be aborted (decision 0189).
+"""Decide whether a failover drill may begin, when it has finished, and when to abort it (decision 0189).
 
 A drill begins only if the whole cluster is healthy, and if the forecast says that no group would stay offline. So it
 can cause interruptions, but no lasting outage.
@@ -32,7 +32,7 @@ from quorate.model.text.formatting import pluralize, seconds
 DRILL_TIMEOUT_S: Final = 240.0
 """A drill has failed if the cluster has not recovered after this many seconds."""
 CRASH_TIMEOUT_S: Final = 30.0
-"""Seconds within which a resource fails after its processes were killed, if it has any."""
+"""Seconds that a crash drill waits for the resource to fail after its processes were killed."""
 DAY_S: Final = 86_400.0
 
 
@@ -77,7 +77,6 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
 
 
 def _staying_groups(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
-    """Return a problem for each group that would not leave a drained node, although it would leave a failed one."""
     intent = drain_intent(view.node_intent(drill.node), drill, decision_time.wall_s)
     changed = view.copy_with_writes([(f"{keys.INTENT_NODE}{drill.node}", encode(intent))])
     return [
@@ -93,10 +92,7 @@ def _staying_groups(view: ClusterView, drill: Drill, decision_time: DecisionTime
 
 
 def _not_ready(view: ClusterView, node: int, wall_s: float, drilled: int = 0) -> str | None:
-    """Return why a node is not ready for a drill; None if it is.
-
-    Suspicions written by the node `drilled` are ignored: during a drill it may not hear the others.
-    """
+    """Ignores suspicions raised by the node `drilled`, which may receive no heartbeats during the drill."""
     obstacle = node_obstacle(view, node, wall_s)
     if obstacle is not None:
         return format_reason(view, obstacle)
@@ -141,7 +137,7 @@ class DrillOutcome(LocalValue):
 def drill_outcome(
     view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption], wall_s: float
 ) -> DrillOutcome | None:
-    """Return the outcome of a drill; None if it is still running. `ended` are the interruptions that are over."""
+    """Return the outcome of a drill, or None while it runs. `ended` are the group interruptions that are over."""
     if drill.stop:
         return DrillOutcome("interrupted", "somebody stopped it")
     for node in sorted(view.nodes.keys() - {drill.node}):
@@ -160,7 +156,6 @@ def drill_outcome(
 
 
 def _has_happened(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption]) -> bool:
-    """Return True if the drill has had its effect, and the node is back."""
     match drill.kind:
         case "drain":
             return all(known.record.owner != drill.node for known in view.assignments.values())
@@ -174,7 +169,6 @@ def _has_happened(view: ClusterView, drill: Drill, ended: Iterable[EndedInterrup
 
 
 def _during(drill: Drill, ended: Iterable[EndedInterruption]) -> list[EndedInterruption]:
-    """Return the interruptions that belong to the drill: they began with it, and had not ended before."""
     return [
         one
         for one in ended
@@ -204,17 +198,17 @@ def with_result(
 
 
 def drain_intent(intent: NodeIntent, drill: Drill, wall_s: float) -> NodeIntent:
-    """Return the intent with which a drill drains its node."""
+    """Return the node's desired state (`intent`), changed so that the drill pauses and drains the node."""
     return replace(intent, paused=True, drain=drill.id, drain_target=0, requested_at_s=wall_s, failback_after_drain="")
 
 
 def resume_intent(intent: NodeIntent, drill: Drill) -> NodeIntent | None:
-    """Return the intent that resumes the node; None if this drill did not drain it."""
+    """Return the node's desired state with the drill's drain undone; None if this drill did not drain the node."""
     return replace(intent, paused=False, drain="", drain_target=0) if intent.drain == drill.id else None
 
 
 def scheduled_node(view: ClusterView, hour: int, wall_s: float) -> int:
-    """Return the node for a scheduled drill that is due now: the least recently drilled one. 0 if none is due."""
+    """Return the least recently tested node if a scheduled failover drill is due now, otherwise 0."""
     cluster = view.cluster_spec
     done = [known.record for known in view.drills.values() if known.record.state != "refused"]
     if not cluster.drill_interval_days or hour != cluster.drill_hour:

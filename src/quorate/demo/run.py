@@ -20,7 +20,7 @@ from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
 
 SLACK_MS = 1000.0
-"""How far an outage may exceed the takeover bound, in milliseconds, because one host runs all nodes."""
+"""How far an outage may exceed the maximum failover time, in ms, because one host runs all nodes."""
 
 LAB = "demo"
 
@@ -70,7 +70,7 @@ class Demo:
         return next(m.name for m in lab.plan.node_machines if lab.backend.is_on(m))
 
     def cli(self, *argv: str) -> float:
-        """Run a command on a node that is powered on. Return the boot time at which it started."""
+        """Run a `quorate` command on a node that is powered on. Return its start time (CLOCK_BOOTTIME)."""
         began_s = boot_time_s()
         self.scenario.cli(self.running_node(), *argv)
         return began_s
@@ -121,7 +121,6 @@ class WebServerDemo(Demo):
         self.check("the service responds again", passed=bool(result.node_after))
 
     def _explanation(self) -> list[str]:
-        """Return the cluster's explanation of why the group is on its current node."""
         explanation = self.scenario.cli(self.running_node(), "explain", "group", GROUP).strip().splitlines()
         until = next(
             (number for number, line in enumerate(explanation) if line.startswith(("Other nodes", "Nodes"))),

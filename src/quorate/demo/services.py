@@ -75,7 +75,7 @@ class Service:
 WEB: Final = Service("web", "nginx, a systemd unit", 101, 80, 1000.0)
 QUERY: Final = ("--every-ms", "100", "--limit-ms", "500", "--query", WRITE)
 WRITE_THRESHOLD_MS: Final = 300.0
-"""A client that writes to disk sends fewer requests than others, and waits longer for each response."""
+"""The outage threshold for clients that write to disk. They send fewer requests, and wait longer."""
 DATABASE: Final = Service(
     "db", "PostgreSQL, by its OCF agent", 102, 5432, 8000.0, QUERY, threshold_ms=WRITE_THRESHOLD_MS
 )
@@ -172,7 +172,6 @@ class Services(Demo):
         self.say("all machines see two disks, and a fence device can switch each machine off")
 
     def _create_groups(self) -> None:
-        """Create one group for each service, and bring all groups online on node2."""
         programs = self.binaries
         pgsql = (f"pgdata={DATA}", f"pgctl={programs}/pg_ctl", f"psql={programs}/psql")
         postgres = (
@@ -188,7 +187,6 @@ class Services(Demo):
             self._query(service, CREATE_TABLE)
 
     def _create_group(self, service: Service, type_name: str, *settings: str) -> None:
-        """Create a group with a service, its virtual IP, and its disk if it has one."""
         group, needs = service.group, list[str]()
         address = (f"address={service.address}", "prefix_length=24")
         self.cli("group", "create", group, "--preferred", "node2")
@@ -291,7 +289,6 @@ class Services(Demo):
         return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
 
     def _owners(self) -> dict[str, str]:
-        """Return the name of each group's owner."""
         groups = self.scenario.cli_json("group", "list")["groups"]
         assert isinstance(groups, list)
         return {str(group["name"]): str(group["owner"]) for group in groups}
@@ -301,7 +298,6 @@ class Services(Demo):
         return self._shell(self.running_node(), words).strip()
 
     def _shell(self, machine: str, command: str) -> str:
-        """Run a shell command on a machine, and return its output. Raise LabError if the command fails."""
         lab = self.scenario.lab
         argv = ("bash", "-ec", command)
         done = backends.run(lab.backend, lab.machine(machine), argv, timeout_s=COMMAND_TIMEOUT_S, capture=True)

@@ -9,7 +9,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
 CLAIM_MS = 600.0
-"""Milliseconds on top of the takeover bound, because a node must first claim the storage and start its etcd member."""
+"""Extra failover time, in ms, because a node must first claim the quorum storage and start its etcd member."""
 COLD_START_MS = 15_000.0
 """Maximum milliseconds for a cold start: both nodes lose power, one starts, and the group runs again."""
 

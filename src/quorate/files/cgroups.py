@@ -14,7 +14,7 @@ from typing import Final
 
 ROOT: Final = Path("/sys/fs/cgroup")
 SANDBOX_PREFIX: Final = "sandbox-"
-"""Name prefix of a machine sandbox's cgroup."""
+"""The name prefix of a cgroup that holds all processes of one resource."""
 _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 """Errnos that mean that the cgroup was removed before or during the access."""
 
@@ -70,7 +70,6 @@ def is_thawed(directory: Path) -> bool:
 
 
 def _read(path: Path) -> str:
-    """Read a cgroup file. Return "" if the cgroup does not exist."""
     try:
         return path.read_text()
     except OSError as problem:
@@ -80,7 +79,6 @@ def _read(path: Path) -> str:
 
 
 def _write(path: Path, text: str) -> bool:
-    """Write a cgroup file. Return False if the cgroup does not exist."""
     try:
         path.write_text(text)
     except OSError as problem:

@@ -1,8 +1,7 @@
-"""Find the files with the code that a command runs, also behind wrappers such as `env`, `nice` and `sh -c`.
+"""Find the executables and scripts that a command line runs, even behind `env`, `nice` or `sh -c`.
 
-Nobody can know which other files a program loads. Wrappers that change the user, such as `runuser`, are not followed.
-
-The process helper loads this module, so this module uses only Python's standard library.
+Files that a program loads later cannot be determined. Wrappers that change the user, such as `runuser`, are not
+followed. Standard library only: the helper that launches resource processes loads this module.
 """
 
 from __future__ import annotations
@@ -62,12 +61,12 @@ class CodeSearch:
     depth: int = 0
 
     def with_path(self, assignment: str) -> CodeSearch:
-        """Return the search after an assignment such as `PATH=$PATH:/opt/bin`."""
+        """Return a copy of this finder whose PATH reflects a shell assignment such as `PATH=$PATH:/opt/bin`."""
         directories = assignment.removeprefix("PATH=").replace("${PATH}", "$PATH")
         return replace(self, search_path=directories.replace("$PATH", self.search_path, 1))
 
     def follow_command(self, arguments: Sequence[str]) -> Iterator[Path]:
-        """Yield each file that may be executed, also if it is missing now. The first argument is a path."""
+        """Yield each file that a command may execute, whether or not it exists. `arguments[0]` must be a path."""
         program, inner = self.directory / arguments[0], replace(self, depth=self.depth + 1)
         yield program
         if self.depth >= MAX_DEPTH:
@@ -80,7 +79,7 @@ class CodeSearch:
             yield from inner.follow_interpreter(arguments[1:], program.name)
 
     def follow_wrapper(self, arguments: Sequence[str], name: str = "") -> Iterator[Path]:
-        """Follow the arguments of the wrapper `name`, or one simple command of a shell."""
+        """Yield the files that a wrapper such as `env` executes. Without `name`, `arguments` is a shell command."""
         search, awaits_lock_file = self, name == "flock"
         for at, (before, word) in enumerate(itertools.pairwise(("", *arguments))):
             if (name, before) in {("env", "-S"), ("flock", "-c")}:
@@ -99,7 +98,10 @@ class CodeSearch:
                 return
 
     def follow_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
-        """Follow a program that is searched in PATH."""
+        """Look up a program in PATH, and yield the files that it executes.
+
+        Earlier PATH candidates outside /usr are yielded too, because creating one would shadow the program.
+        """
         for directory in ("",) if "/" in name else self.search_path.split(":"):
             if _EXPANDED.search(directory + name):
                 return
@@ -111,7 +113,7 @@ class CodeSearch:
                 yield program
 
     def follow_interpreter(self, arguments: Sequence[str], name: str) -> Iterator[Path]:
-        """Follow the arguments of an interpreter."""
+        """Yield the script that an interpreter is given, or the files that the command of `sh -c` executes."""
         is_shell = SHELL.fullmatch(name)
         with_value = r"-[a-z]*[oO]" if is_shell else r"-[WX]" if name.startswith("py") else ""
         for before, word in itertools.pairwise(("", *arguments)):
@@ -123,12 +125,12 @@ class CodeSearch:
                 return
             elif re.fullmatch(r"\S*[./]\S*", word) or (
                 word and os.path.lexists(self.directory / word)
-            ):  # code has blanks
+            ):  # inline code contains spaces
                 yield self.directory / word
             return
 
     def follow_shell_line(self, text: str) -> Iterator[Path]:
-        """Follow a line of simple commands. Variables, loops and further lines would need a shell."""
+        """Yield the files that the first line of a shell script executes. Variables and loops are not evaluated."""
         search, line = self, text.strip().partition("\n")[0]
         for _ in range(MAX_DEPTH):
             line = _SUBSTITUTION.sub("$RESULT", line)

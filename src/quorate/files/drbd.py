@@ -1,4 +1,4 @@
-"""Read the state of a DRBD 8.4 device, and name the marker files shared with its handler (decision 0267).
+"""Read the state of a DRBD 8.4 device, and name the marker files that its handler script uses (decision 0267).
 
 Standard library only: the sentinel loads this module.
 """
@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Final
 
 MAJOR: Final = 147
-"""The major number of all DRBD devices."""
 SETUP: Final = "/sbin/drbdsetup"
 STATES: Final = Path("/proc/drbd")
 MARKERS: Final = Path("/run/quorate/drbd")
@@ -31,7 +30,6 @@ _WITHOUT_PEER: Final = frozenset(
     }
 )
 FAILED: Final = "failed"
-"""Marker of a failed disk."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,25 +105,25 @@ def is_stopped(minor: int) -> bool:
 
 
 def is_abandoned(minor: int, status: Status) -> bool:
-    """Return True if the disk is marked as failed, and stays attached only because requests hang on it.
+    """Return True if a DRBD backing disk is marked as failed, and stays attached only because I/O hangs on it.
 
-    Those requests can change only this disk, whose data are never used again.
+    Those requests can change only this disk, whose data is never used again.
     """
     return status.disk == "Failed" and (marker_directory(minor) / FAILED).exists()
 
 
 def is_stopped_device(number: int) -> bool:
-    """Return True if this device number belongs to a DRBD device that `is_stopped`."""
+    """Return True if `number` (a dev_t) is a DRBD device that can neither write nor block a write."""
     return os.major(number) == MAJOR and is_stopped(os.minor(number))
 
 
 def marker_directory(minor: int) -> Path:
-    """Return a device's marker directory. Its name is the one that the kernel uses for the device."""
+    """Return the directory of the flag files that a DRBD device's handler script reads, named `minor-N`."""
     return MARKERS / f"minor-{minor}"
 
 
 def resource_name(minor: int) -> str:
-    """Return the name under which DRBD knows the device of a resource."""
+    """Return the DRBD resource name for the device with this minor number."""
     return f"quorate-{minor}"
 
 

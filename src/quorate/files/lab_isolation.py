@@ -1,4 +1,4 @@
-"""Decide if a node may run programs without PID namespaces. Only a node of a lab on loopback may (decision 0307)."""
+"""Decide if a node may run programs without PID namespaces. Only nodes of a test lab may (decision 0307)."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ MARKER: Final = "weak-isolation"
 
 
 def has_weak_isolation(environment: Mapping[str, str]) -> bool:
-    """Return True if this is the environment of a lab node that has the marker.
+    """Return True if this is a test lab node that is allowed to run resources without PID namespaces.
 
-    The state of the node must really be in the lab. An installed node has it in /var/lib/quorate, so no variable,
-    file or symlink gives that node weak isolation.
+    The node's state directory must really be in the lab. An installed node has it in /var/lib/quorate, so no variable,
+    file or symlink can weaken its isolation.
     """
     if not (named := environment.get("QUORATE_LAB_MACHINE")):
         return False

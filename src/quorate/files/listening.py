@@ -43,7 +43,7 @@ def _address(host: str) -> Address:
 
 
 def listening_program(address: str, port: int) -> str:
-    """Describe the process whose listening socket conflicts with an address, or return ""."""
+    """Describe the process whose listening socket conflicts with this address and port, or return "" if none."""
     wanted = ipaddress.ip_address(address)
     for name, found in sorted(listeners(port).items(), key=lambda entry: entry[1].version != wanted.version):
         if found.is_unspecified or wanted.is_unspecified or found == wanted:
@@ -52,7 +52,6 @@ def listening_program(address: str, port: int) -> str:
 
 
 def _owner(socket: str) -> str:
-    """Return the name, PID and unit of a socket's owner, or "" if it is not visible."""
     for pid in process_ids():
         if socket in open_files(pid):
             with contextlib.suppress(OSError):  # the process has just exited

@@ -52,9 +52,9 @@ def mount_of(path: Path, mountinfo: Path = MOUNTS) -> Mount:
 
 
 def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTS) -> list[Mount]:
-    """Return all mounts of the block device with this path and number. Raises OSError.
+    """Return all mounts of the block device with this canonical path and device number. Raises OSError.
 
-    The path is the one that the kernel uses. The kernel may show another name of the device, which is a link.
+    For btrfs, which has different device numbers, the mount source is resolved and compared with the path.
     """
     return [
         mount
@@ -148,7 +148,6 @@ def all_mounts(mountinfo: Path = MOUNTS) -> Iterator[Mount]:
 
 
 def _unescaped(word: str) -> str:
-    """Decode the octal escapes in a mountinfo field."""
     for code, character in (("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")):
         word = word.replace(code, character)
     return word

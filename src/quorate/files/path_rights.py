@@ -25,7 +25,7 @@ _BETWEEN_PATHS: Final = re.compile(r"""[\s=:,;&|<>()"'`]+""")
 
 
 def link_problem(path: str) -> str:
-    """Return why `files.paths` refuses to open a path, or ""."""
+    """Return an error message if a non-root user controls a symlink in this path, or "" if it is safe."""
     try:
         with locate_file(path):
             return ""
@@ -34,19 +34,19 @@ def link_problem(path: str) -> str:
 
 
 def replace_problem(path: str) -> str:
-    """Describe who besides root can replace the entry at a path, or return "". Its own owner is irrelevant."""
+    """Describe who besides root can replace a path through one of its parent directories, or return "" if nobody."""
     return _problem(path, with_content=False)
 
 
 def change_problem(path: str) -> str:
-    """Describe who besides root can change or replace a file, or return ""."""
+    """Describe who besides root can modify or replace a file, or return "" if nobody can."""
     return _problem(path, with_content=True)
 
 
 def command_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
-    """Describe who besides root can change the code that a command runs, or return "".
+    """Describe who besides root can modify the code that a command runs, or return "" if nobody can.
 
-    The first argument is the program's path. `files.command_code` defines what counts as code. `search_path` is the
+    The first argument is the program's path. `files.command_code` defines what is treated as code. `search_path` is the
     command's PATH, if it differs from the system's.
     """
     code = CodeSearch(Path(working_directory), search_path or _USUAL_PATH).follow_command(arguments)
@@ -54,9 +54,9 @@ def command_problem(arguments: Sequence[str], working_directory: str = "/", sear
 
 
 def named_file_problem(arguments: Sequence[str], environment: Iterable[str], working_directory: str = "/") -> str:
-    """Describe who besides root can change an existing path that a command mentions, or return "".
+    """Describe who besides root can modify an existing path that a command mentions, or return "" if nobody can.
 
-    Programs have their own syntax for files to load, so every word counts: in the arguments, the shebang line, and the
+    Any token may name a file that the program loads, so all are checked: in the arguments, the shebang line, and the
     values of `environment` (NAME=value). This warrants only a warning, because the program may just write to the file.
     """
     directory = Path(working_directory)

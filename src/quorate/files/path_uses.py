@@ -1,6 +1,7 @@
-"""Validate the paths in properties against their declared use (decision 0222).
+"""Check that root can safely use the paths in a resource's properties (decision 0222).
 
-All functions inspect this node's files, and can block on a disk.
+Each property declares how its path is used (`PathUse`). All functions inspect this node's files, and can block on a
+disk.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ REMEDY: Final = "let only root change it, or use another path"
 
 
 def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]) -> Iterator[NodeCheck]:
-    """Yield a check for each property with paths that root uses. `values` must include the defaults."""
+    """Yield a check that root can safely use each path in a resource's properties. `values` must include defaults."""
     for definition in definitions:
         paths = _paths(definition, values)
         if paths and (problems := _problems(definition, paths, values)) is not None:
@@ -52,7 +53,7 @@ async def path_refusal(
     uses: frozenset[PathUse],
     disk: DiskExecutor,
 ) -> str:
-    """Return why root must not use a path that has one of these uses, or ""."""
+    """Return an error message if a resource property with one of these `uses` has a path unsafe for root, else ""."""
     chosen = [one for one in definitions if one.path_use in uses and values.get(one.name)]
     if not chosen:
         return ""
@@ -86,7 +87,6 @@ def _problems(
 
 
 def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) -> str:
-    """Return why root will not start a command, or else why it could run another user's code."""
     directory, environment = str(values.get("working_folder") or "/"), values.get("environment")
     variables = list(map(str, environment)) if isinstance(environment, list) else []
     search_path = next((one.removeprefix("PATH=") for one in variables if one.startswith("PATH=")), "")
@@ -98,7 +98,6 @@ def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) ->
 
 
 def _paths(definition: PropertyDefinition, values: Mapping[str, PropertyValue]) -> list[str]:
-    """Return the local paths in a property's value. A command line is returned unsplit."""
     value = values.get(definition.name) or []
     texts = [str(one) for one in value] if isinstance(value, list) else [str(value)]
     if definition.form is PropertyForm.COMMAND_LINE:

@@ -158,7 +158,7 @@ def read_tail(path: str, limit_bytes: int) -> bytes:
 
 
 def other_writers(directory: int, name: str = ".") -> str:
-    """Describe who besides root can write to an open directory or an entry in it, or return "". Raises OSError."""
+    """Name who besides root can write to an open directory or an entry in it, or "" if nobody. Raises OSError."""
     status = os.stat(name, dir_fd=directory, follow_symlinks=False)
     if not _is_trusted(status.st_uid):
         return f"user {_name(status.st_uid)}"
@@ -180,8 +180,6 @@ def _require_regular(status: os.stat_result, name: str) -> None:
 
 
 class _Walk:
-    """Resolves one path, starting from the root directory."""
-
     def __init__(self, path: str, *, only_guarded: bool) -> None:
         if not path.startswith("/"):
             raise UnsafePath(f"{path} is not an absolute path")
@@ -246,7 +244,6 @@ class _Walk:
             self.directory = os.open("/", _DIRECTORY)
 
     def _is_guarded(self, entry: os.stat_result | None) -> bool:
-        """Return True if only root can replace an entry of the current directory."""
         directory = os.fstat(self.directory)
         if not _is_trusted(directory.st_uid):
             return False

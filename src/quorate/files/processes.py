@@ -22,7 +22,7 @@ _KERNEL_THREAD: Final = 0x200000
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """One process. `start_ticks` guards against PID reuse. Its methods raise OSError."""
+    """A snapshot of a process from /proc. `start_ticks` guards against PID reuse. Its methods raise OSError."""
 
     pid: int
     start_ticks: int
@@ -35,7 +35,7 @@ class Process:
     """True if the process is exiting or has SIGKILL pending. It may still be blocked on a disk."""
 
     def executable(self) -> str:
-        """Return the file name of the executable, also if a package has replaced the file."""
+        """Return the file name of the executable, even if a package upgrade has replaced the file."""
         return Path(f"/proc/{self.pid}/exe").readlink().name.removesuffix(" (deleted)")
 
     def directory(self) -> os.stat_result:
@@ -81,7 +81,7 @@ def processes_of(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
 
 
 def is_managed(process: Process, sentinel: int) -> bool | None:
-    """Return True if a process descends from the sentinel, or is in a sandbox of its unit.
+    """Return True if Quorate started this process: it descends from the sentinel, or is in a resource's cgroup.
 
     Return None if that cannot be decided now, because a process has just exited.
     """

@@ -1,4 +1,4 @@
-"""List the start notes of a node. Resource hosts write them (`resource_host.facilities.start_markers`)."""
+"""Locate the marker files in which resource hosts record which resources they have started on this node."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ SUFFIX: Final = ".json"
 
 
 def marker_path(marks: Path, resource_id: str) -> Path:
-    """Return the path of a start note's volatile copy, which needs no disk space and which a reboot deletes."""
+    """Return the path of the volatile file that records a resource's start. It needs no disk space."""
     return marks / f"{resource_id}.started"
 
 
 def noted_resources(directory: Path) -> list[str]:
-    """Return the IDs of the resources with a start note, the most recently started first."""
+    """Return the IDs of the resources whose start on this node is recorded in `directory`, newest first."""
     found: dict[str, int] = {}
     for path in directory.glob(f"*{SUFFIX}"):
         with contextlib.suppress(OSError):

@@ -53,9 +53,10 @@ _KILL_UNTIL_REMOVED: Final = read_script(__file__, "kill-until-removed")
 
 
 def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
-    """Install the drop-ins for these units and their members, and remove all others. Raises OSError.
+    """Install systemd drop-ins that let only the cluster start these units, and remove those of all other units.
 
-    Return True if a drop-in changed, which takes effect after the next daemon-reload.
+    `members` maps each unit to the related units, such as its sockets, that start and stop with it. Return True if a
+    drop-in changed, which takes effect after the next daemon-reload. Raises OSError.
     """
     wanted: dict[Path, str] = {}
     for unit, names in members.items():
@@ -88,7 +89,7 @@ def block_units() -> None:
 
 
 def blocked_units() -> dict[str, Path]:
-    """Return the blocked units of a previous cluster, each with the drop-in that blocks it."""
+    """Return the systemd units that were blocked when this machine left a cluster, each with its drop-in."""
     return {path.parent.name.removesuffix(".d"): path for path in sorted(UNIT_DIRECTORY.glob(f"*.d/{BLOCK_FILE}"))}
 
 
@@ -118,7 +119,7 @@ def _delete(path: Path) -> bool:
 
 
 def stop_list_path(unit: str) -> Path:
-    """Return the path of the file that exists from the start of the unit until its stop commands have worked."""
+    """Return the path of the file that lists the units to stop with `unit`. It exists until their stop succeeds."""
     return STOP_LISTS / unit
 
 
@@ -131,7 +132,7 @@ def write_stop_list(unit: str, members: Iterable[str]) -> None:
 
 
 def permission_path(unit: str) -> Path:
-    """Return the path of the file that must exist while the unit may run."""
+    """Return the path of the file without which systemd refuses to start the unit (ConditionPathExists)."""
     return PERMISSIONS / unit
 
 
@@ -147,7 +148,7 @@ def forbid_start(unit: str) -> None:
 
 
 def kill_and_forbid(unit: str, cgroup: str) -> int:
-    """Forbid the unit, and kill its processes until systemd has removed its cgroup. Raises OSError.
+    """Prevent a systemd unit from starting, and kill its processes until its cgroup is gone. Raises OSError.
 
     Return a pidfd that becomes readable once the cgroup is gone, or -1 if it does not exist. One kill is not enough,
     because systemd can run more commands afterwards (ExecStopPost=).

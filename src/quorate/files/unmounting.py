@@ -81,7 +81,6 @@ def _check(result: int) -> None:
 
 @contextlib.contextmanager
 def _pinned_path(mount: Mount) -> Iterator[bytes]:
-    """Yield a path to the mount point that is pinned to its parent's descriptor. Raises OSError."""
     directory = os.open(mount.point.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         opened = Path(f"/proc/self/fd/{directory}")

@@ -40,12 +40,12 @@ class Element(TrackedPart):
             self.accept()
 
     def take(self, name: str, default: str = "") -> str:
-        """Return an attribute and mark it as read. The caller must handle every possible value."""
+        """Return an XML attribute, and mark it as handled so that the import report does not list it."""
         self._read.add(name)
         return self._attributes.get(name, default)
 
     def allow(self, name: str, *values: str) -> None:
-        """Mark an attribute as read if it has one of these values. Any other value is reported."""
+        """Mark an XML attribute as handled if it has one of `values`. Otherwise the import report lists it."""
         if self._attributes.get(name) in values:
             self._read.add(name)
 
@@ -65,7 +65,7 @@ class Element(TrackedPart):
 
     @property
     def title(self) -> str:
-        """The element's tag and name, or NAME=VALUE."""
+        """The element's label in the import report: its tag and ID, or NAME=VALUE for an nvpair."""
         given = self._attributes
         if self.tag == "nvpair" and "name" in given:
             return _shown(given["name"], given.get("value", ""))
@@ -75,7 +75,7 @@ class Element(TrackedPart):
 
     @property
     def holder(self) -> str:
-        """The title of the nearest ancestor that is not a container."""
+        """The label of the enclosing CIB object in the import report, skipping wrappers such as `operations`."""
         around = self.parent
         if around is None or around.tag == "configuration":
             return "the cluster"
@@ -84,11 +84,11 @@ class Element(TrackedPart):
         return around.holder if around.tag in CONTAINERS else around.title
 
     def parts(self) -> Sequence[Element]:
-        """Return the children."""
+        """Return the child elements."""
         return self.children
 
     def unread_details(self) -> list[str]:
-        """Return the attributes that were neither taken nor allowed."""
+        """Return the XML attributes that the importer has not handled, for the import report."""
         return [_shown(name, value) for name, value in self._attributes.items() if name not in self._read]
 
 

@@ -10,13 +10,12 @@ from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 
 INFINITY: Final = 1_000_000
-"""Pacemaker's score INFINITY."""
 TRUE: Final = ("true", "on", "yes", "y", "1")
 FALSE: Final = ("false", "off", "no", "n", "0")
 
 
 class Pair(NamedTuple):
-    """An nvpair and its element. The report lists the element unless it is accepted."""
+    """The name, value and XML element of a CIB nvpair."""
 
     name: str
     value: str
@@ -32,9 +31,10 @@ Pairs = dict[str, Pair]
 
 
 def read_pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
-    """Return the nvpairs in the sets with this tag, by name. Sets that depend on a rule are reported.
+    """Return the nvpairs of the elements' attribute sets with this tag, such as `meta_attributes`, by name.
 
-    If a name occurs several times, the first holder wins. Within a holder, the first set with the highest score wins.
+    Sets with a rule are skipped and reported. For a duplicate name, the first of `holders` wins, and within it the set
+    with the highest score.
     """
     found: Pairs = {}
     for holder in holders:

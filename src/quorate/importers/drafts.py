@@ -31,7 +31,7 @@ _UNIT_MS: Final = {
 
 
 class DraftResource(MutableState):
-    """A resource whose dependencies are still being collected."""
+    """An imported resource whose dependencies are still being collected."""
 
     type: str
     properties: Settings = {}
@@ -44,7 +44,7 @@ class DraftResource(MutableState):
 
 
 class DraftGroup(MutableState):
-    """A group whose members, nodes and dependencies are still being collected."""
+    """An imported group whose members, nodes and dependencies are still being collected."""
 
     source: Part
     """The source part under which the report lists what concerns the whole group."""
@@ -65,7 +65,7 @@ class DraftGroup(MutableState):
     """The banned nodes that lack one of the group's labels, so possible owners need not exclude them."""
 
     def require(self, setting: str, *names: str) -> None:
-        """Add names to `needs_checks`, `needs_labels` or `needs_copy_of`."""
+        """Add `names` to a placement requirement of the group, such as the setting `needs_labels`."""
         self.needs[setting] = [*dict.fromkeys((*self.needs.get(setting, ()), *names))]
 
 
@@ -76,7 +76,7 @@ class NameAllocator:
         self._given: set[str] = set()
 
     def preserve(self, wanted: str, report: ImportReport, source: Part) -> str:
-        """Allocate a name for an object that has one in the source. Report it if the name must change."""
+        """Return a valid, unique name for an imported object. Warn in the report if it differs from `wanted`."""
         name = self.allocate(wanted)
         if name != wanted:
             report.mark_changed(source, warning("import_renamed", source=source.title, name=name))
@@ -132,7 +132,7 @@ class Drafts(MutableState):
         )
 
     def waits_for(self, group: str, other: str) -> bool:
-        """Return True if a group waits for another, directly or transitively."""
+        """Return True if `group` starts only after `other`, directly or transitively."""
         return other in reachable(
             group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_copy_of", ())]
         )

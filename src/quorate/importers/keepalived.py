@@ -45,10 +45,7 @@ MAX_DELAY_S: Final = 1000
 
 
 def import_keepalived(text: str, name: str) -> ImportResult:
-    """Return the configuration file for a keepalived.conf, with a report. Raises Refused.
-
-    `name` is the file's name.
-    """
+    """Convert the keepalived.conf called `name` into a Quorate configuration and a report. Raises Refused."""
     root = parse_statements(text)
     report = ImportReport(root)
     drafts, instances = Drafts(report), root.all("vrrp_instance")
@@ -75,7 +72,7 @@ def import_keepalived(text: str, name: str) -> ImportResult:
 
 
 def _add_instance(drafts: Drafts, instance: Statement, tracking: CheckBuilder) -> str:
-    """Add a group with an instance's addresses, and return its name. Return "" if it has no address."""
+    """Add a group for a vrrp_instance, and return its name, or "" if the instance has no address."""
     report, interface = drafts.report, instance.last("interface")
     device = interface.take() if interface is not None else ""
     entries = instance.entries("virtual_ipaddress", "virtual_ipaddress_excluded")
@@ -120,7 +117,7 @@ def _read_address(text: str) -> ipaddress.IPv4Interface | ipaddress.IPv6Interfac
 
 
 def _address(statement: Statement, interface: str) -> Settings:
-    """Return the properties of an address, or nothing. Without a prefix, keepalived uses a host address."""
+    """Convert a virtual_ipaddress entry, or return {} if invalid. No prefix means a host address."""
     address = _read_address(statement.name)
     if address is None:
         return {}
@@ -130,7 +127,7 @@ def _address(statement: Statement, interface: str) -> Settings:
 
 
 def _route(statement: Statement) -> Settings:
-    """Return the properties for the Route agent, or nothing if the agent cannot express the route."""
+    """Convert a virtual_routes entry for the OCF Route agent, or return {} if the agent cannot express it."""
     tokens, found = statement.take_all(), Settings()
     while tokens:
         token = tokens.pop(0)
@@ -145,7 +142,6 @@ def _route(statement: Statement) -> Settings:
 
 
 def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
-    """Return the group's failback settings."""
     state, stays, delay = instance.last("state"), instance.last("nopreempt"), instance.last("preempt_delay")
     role = state.take() if state is not None else "BACKUP"
     if state is not None and role in {"MASTER", "BACKUP"}:
@@ -191,7 +187,7 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tra
 
 
 def _report_other(report: ImportReport, statement: Statement) -> None:
-    """Report a statement that is not needed, or that has more specific advice than an unknown one."""
+    """Report a keepalived statement that is not imported, with specific advice where there is any."""
     name = statement.holder
     if statement.name in PROTOCOL_VALUES:
         statement.take()

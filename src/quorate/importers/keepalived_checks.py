@@ -20,20 +20,19 @@ LINK_INTERVAL_MS: Final = 500
 _QUOTED: Final = re.compile(r"'[^']*'|\"[^\"]*\"")
 _SHELL_SYNTAX: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
 _SHELL_BUILTINS: Final = {"exit", "exec", "eval", "cd", ".", ":", "!", "[[", "source", "command", "type"}
-"""Shell builtins and keywords."""
 _READS_COMMAND_LINES: Final = re.compile(r"\b(?:pgrep|pkill|ps)\s")
 
 
 class CheckBuilder:
-    """Creates one check per tracked script or interface, however many instances track it."""
+    """Converts keepalived's track_script and track_interface entries into node checks, without duplicates."""
 
     def __init__(self, drafts: Drafts, scripts: dict[str, Statement], user: str) -> None:
-        """`scripts` holds all scripts by name. `user` runs those that name no user."""
+        """`scripts` has the vrrp_script blocks by name. `user` is the default user to run them as."""
         self._drafts, self._scripts, self._user = drafts, scripts, user
         self._names: dict[str, str] = {}
 
     def add(self, block: Statement, group: str) -> None:
-        """Make a group require the checks for everything that an instance or sync group tracks."""
+        """Make `group` require a node check for each script and interface that the VRRP `block` tracks."""
         report = self._drafts.report
         for entry in block.entries("track_script"):
             source = self._scripts.get(entry.name)
@@ -47,7 +46,7 @@ class CheckBuilder:
                 self.add_link(group, entry, entry.name)
 
     def add_link(self, group: str, source: Statement, interface: str) -> None:
-        """Make a group require an interface's link, unless one of its addresses already monitors that interface."""
+        """Make `group` require a link check on `interface`, unless one of its virtual IPs already monitors it."""
         members = (self._drafts.resources[member] for member in self._drafts.groups[group].members)
         if any(one.properties.get("network") == interface for one in members):
             source.accept()
@@ -67,7 +66,7 @@ class CheckBuilder:
 
 
 def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None) -> bool:
-    """Report the entry and return False if its result is reversed. Report a weight, because checks have none."""
+    """Return False for a tracking entry with `reverse`. Warn about that and about weights: neither is supported."""
     if "reverse" in (*entry.arguments, *(weight.arguments if weight else ())):
         report.mark_skipped(entry)
         return False
@@ -80,7 +79,6 @@ def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None)
 
 
 def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSettings | None:
-    """Return the check for a vrrp_script, or None if it has no command."""
     command, name = source.last("script"), source.take()
     if command is None or not (text := command.take()):
         return None
@@ -109,7 +107,7 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
 
 
 def _plain_argv(command: str) -> list[str]:
-    """Return a command's argv, or nothing if the command needs a shell."""
+    """Split a command into argv. Return [] if it needs a shell."""
     try:
         argv = shlex.split(command)
     except ValueError:
@@ -118,7 +116,7 @@ def _plain_argv(command: str) -> list[str]:
 
 
 def _accepted(statement: Statement | None, read: Callable[[str], int | None], minimum: int, maximum: int) -> int | None:
-    """Return the number in a statement. If it is missing or out of range, return None and leave it unread."""
+    """Parse a statement's number. If missing or out of range, return None, so that the report lists it."""
     if statement is None or (number := read(statement.take())) is None or not minimum <= number <= maximum:
         return None
     statement.accept()

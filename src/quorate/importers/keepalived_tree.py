@@ -18,7 +18,7 @@ _USE: Final = re.compile(r"\$\{?(\w+)\}?")
 
 
 class Statement(TrackedPart):
-    """One statement: its name, arguments and nested statements. It tracks which arguments were read."""
+    """A keepalived.conf statement with its arguments and nested block. It tracks which arguments were read."""
 
     def __init__(self, name: str, line: int, parent: Statement | None = None) -> None:
         super().__init__(line)
@@ -29,7 +29,7 @@ class Statement(TrackedPart):
         self._taken: set[int] = set()
 
     def take(self) -> str:
-        """Return the first argument, or "", and mark it as read. The caller must handle every value."""
+        """Return the first argument or "", and mark it as handled so that the import report does not list it."""
         self._taken.add(0)
         return next(iter(self.arguments), "")
 
@@ -42,7 +42,7 @@ class Statement(TrackedPart):
         return self.arguments[place + 1]
 
     def take_all(self) -> list[str]:
-        """Return the name and all arguments, for a statement that is a list."""
+        """Return the statement's name and arguments as one list, and mark them all as handled."""
         self._taken.update(range(len(self.arguments)))
         return [self.name, *self.arguments]
 
@@ -55,19 +55,19 @@ class Statement(TrackedPart):
         return next(reversed(self.all(name)), None)
 
     def entries(self, *names: str) -> list[Statement]:
-        """Return the statements inside all blocks with one of these names, and accept the blocks themselves."""
+        """Return the statements inside the nested blocks with these names, and mark those blocks as handled."""
         for block in self.all(*names):
             block.accept()
         return [one for block in self.all(*names) for one in block.children]
 
     @property
     def title(self) -> str:
-        """The statement's text."""
+        """The statement's text for the import report, with secrets masked."""
         return _shown([self.name, *self.arguments])
 
     @property
     def holder(self) -> str:
-        """The title of the enclosing block."""
+        """The label of the enclosing block in the import report."""
         return self.parent.title if self.parent is not None and self.parent.name else "keepalived"
 
     def parts(self) -> Sequence[Statement]:
@@ -75,7 +75,7 @@ class Statement(TrackedPart):
         return self.children
 
     def unread_details(self) -> list[str]:
-        """Return the unread arguments, as one string."""
+        """Return the arguments that the importer has not handled, joined into one list item, or []."""
         rest = [word for place, word in enumerate(self.arguments) if place not in self._taken]
         return [_shown(rest)] if rest else []
 
@@ -123,7 +123,6 @@ def parse_statements(text: str) -> Statement:
 
 
 def _unquoted(word: str) -> str:
-    """Strip the surrounding quotes from a token. Other quotes inside it are kept."""
     return word[1:-1] if word[0] in "\"'" else word
 
 

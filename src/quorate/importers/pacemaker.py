@@ -48,7 +48,7 @@ PINGS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
 
 
 def import_pacemaker(data: bytes, name: str, find_type: FindType) -> ImportResult:
-    """Return the configuration file for a CIB, with a report. `name` is the file's name. Raises Refused."""
+    """Convert the CIB file called `name` into a Quorate configuration and a report. Raises Refused."""
     cib = parse_cib(data)
     reader = _Resources(cib, find_type)
     drafts, report, options, constraints = reader.drafts, reader.drafts.report, reader.options, cib.first("constraints")
@@ -102,7 +102,7 @@ class _Resources:
             self._report.mark_unneeded(defaults["record-pending"].part)
 
     def add(self, element: Element) -> None:
-        """Add a primitive, a group or a clone."""
+        """Import a top-level primitive, group or clone of the CIB."""
         inner = element.first("group") if element.tag == "clone" and element.all("group") else element
         inside = [element] if element.tag == "primitive" else inner.all("primitive")
         primitives = [Primitive(self._report, self._cib, one) for one in inside]
@@ -132,7 +132,7 @@ class _Resources:
             self._report.mark_skipped(element, why)
 
     def _instances(self, clone: Element, primitives: list[Primitive]) -> int | str:
-        """Return a clone's number of instances, or 0 if its instances differ or a type cannot be cloned."""
+        """Return a clone's instance count or "all". Return 0 if it is promotable, unique or otherwise unsupported."""
         meta, scratch = read_pairs(self._report, "meta_attributes", clone), ImportReport(clone)
         values = {name: pair.value for name, pair in meta.items()}
         if any(name in meta and meta[name].as_bool is not False for name in ("promotable", "globally-unique")):

@@ -20,7 +20,7 @@ USER: Final = "hacluster"
 
 
 def alert_receivers(report: ImportReport, section: Element) -> dict[str, AlertReceiverEntry]:
-    """Return the alert receivers by name."""
+    """Convert the CIB's `alerts` section into Quorate alert receivers, by name."""
     found, names = {}, NameAllocator()
     for alert in section.all("alert"):
         enabled = read_pairs(report, "meta_attributes", alert).get("enabled")

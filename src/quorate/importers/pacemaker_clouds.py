@@ -7,7 +7,10 @@ from quorate.model.problems import warning
 
 
 def route_addresses(drafts: Drafts) -> None:
-    """Make these groups' virtual IPs routed instead of using ARP, and add those that an agent configured itself."""
+    """Switch the virtual IPs of groups with a cloud resource from ARP to routed mode.
+
+    Also add a virtual IP resource for each address that the cloud agent used to configure itself.
+    """
     for name, group in drafts.groups.items():
         members = {member: drafts.resources[member] for member in group.members}
         if not any(one.type in {"cloud_address", "probe_port"} for one in members.values()):

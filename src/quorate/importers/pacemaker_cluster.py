@@ -95,7 +95,10 @@ def _needs_proof(resource: DraftResource) -> bool:
 def set_required_proof(
     drafts: Drafts, cib: Element, options: Pairs, devices: dict[str, FenceDeviceEntry], nodes: list[str]
 ) -> None:
-    """Make groups require fencing if they did in Pacemaker. Report it if that is impossible, or newly needed."""
+    """Make groups wait for fencing before a failover if the CIB has STONITH enabled.
+
+    Warn if a node has no fence device, or if STONITH is off although a resource needs fencing in Quorate.
+    """
     report, option = drafts.report, options.get("fencing-enabled") or options.get("stonith-enabled")
     part = option.part if option is not None and option.as_bool is not None else cib.first("crm_config")
     unfenced = [node for node in nodes if not any(node in device.plugs for device in devices.values())]

@@ -36,7 +36,7 @@ class Member(LocalValue):
 
 
 Members = dict[str, Member]
-"""The members by CIB id."""
+"""The converted primitives, groups and clones, by CIB ID."""
 
 
 class Step(NamedTuple):
@@ -47,7 +47,7 @@ class Step(NamedTuple):
 
 
 def check_imported(drafts: Drafts, members: Members, constraint: Element, ids: list[str]) -> bool:
-    """Return True if all ids in a constraint were imported. Otherwise report the constraint."""
+    """Return True if all resources that a constraint names were imported. Otherwise report it as skipped."""
     missing = ", ".join(quoted(own) for own in ids if own not in members)
     if missing:
         drafts.report.mark_skipped(
@@ -62,7 +62,7 @@ def report_unsupported(drafts: Drafts, constraint: Element, feature: str) -> Non
 
 
 def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
-    """Merge the groups that must run together, and give the others affinity or anti-affinity classes."""
+    """Import colocation constraints: merge groups for INFINITY, and use (anti-)affinity for other scores."""
     found = [(one, *read) for one in section.all("rsc_colocation") if (read := _read_colocation(drafts, members, one))]
     replicated = [member.first[0] for member in members.values() if member.replicated]
     before = {name: (group.source, group.members[0], set(group.banned)) for name, group in drafts.groups.items()}
@@ -103,7 +103,7 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
 
 
 def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> tuple[int, list[str]] | None:
-    """Return a colocation's score and one resource per member. Report what has no equivalent."""
+    """Return a colocation's score and resources. Return None if it is unsupported, or was one with a clone."""
     sets = constraint.all("resource_set")
     roles = [(own, one.take("role")) for one in sets for own in _ids(one)] or [
         (constraint.take("with-rsc"), constraint.take("with-rsc-role")),

@@ -12,7 +12,7 @@ from quorate.model.resources.replicated_disks import device_of
 
 
 def complete_disks(drafts: Drafts, disks: Mapping[str, str], nodes: list[str]) -> None:
-    """Give each disk its minor number and its two nodes. `disks` maps resource names to DRBD names.
+    """Set the minor number and nodes of imported DRBD resources. `disks` maps their names to DRBD's names.
 
     The CIB does not contain the minor number, so it is taken from the resources that use the device. Paths under
     /dev/drbd/by-res are rewritten to use the number, because only drbdadm's files know those names.

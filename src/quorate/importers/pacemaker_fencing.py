@@ -1,7 +1,8 @@
 """Converts Pacemaker's fence devices into those of a configuration file.
 
-A wrong plug powers off a healthy machine, and a missing device can make partial fencing count as proof. So a device
-gets only the nodes and plugs that the CIB states, and a level is imported with all its devices or not at all.
+A wrong plug powers off a healthy machine, and with a device missing from a level, a node that still has power could be
+considered fenced. So a device gets only the nodes and plugs that the CIB states, and a level is imported with all its
+devices or not at all.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ class Device(MutableState):
 def fence_devices(
     report: ImportReport, primitives: list[Primitive], topology: Element, options: Pairs, nodes: list[str]
 ) -> tuple[dict[str, FenceDeviceEntry], dict[str, set[str]]]:
-    """Return the fence devices by name, and the nodes that each one fences by primitive id."""
+    """Convert stonith primitives. Return the fence devices by name, and each primitive's target nodes by ID."""
     devices = {one.id: device for one in primitives if (device := _device(report, one, options, nodes))}
     _add_alternatives(devices.values(), _add_levels(report, devices, topology, nodes))
     found, names = {}, NameAllocator()
@@ -72,7 +73,7 @@ def fence_devices(
 
 
 def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: list[str]) -> Device | None:
-    """Return a device. If Quorate cannot use it in the same way, report it and return None."""
+    """Convert a stonith primitive. Report it and return None if it is disabled or unsupported."""
     element, given, meta = primitive.element, primitive.parameters(), primitive.meta()
     if element.parent is not None and element.parent.tag == "clone":
         element = element.parent  # without the device, its clone is empty
@@ -107,7 +108,7 @@ def is_fencing_enabled(options: Pairs) -> bool:
 
 
 def _plugs(report: ImportReport, primitive: Primitive, given: Pairs, nodes: list[str]) -> dict[str, str]:
-    """Return each node's plug, or nothing if the CIB is ambiguous about the nodes or plugs."""
+    """Return each node's plug on a fence device, or {} if the CIB is ambiguous about them."""
     values = {name: pair.value for name, pair in given.items()}
     # Pacemaker passes the node's name as the plug, unless a map or a parameter overrides it.
     plugs = {host: host for host in re.findall(r"[^\s,;]+", values.get("pcmk_host_list", ""))}
@@ -168,7 +169,7 @@ def _with_parameters(
 
 
 def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Element, nodes: list[str]) -> list[str]:
-    """Import the fencing levels. Return the nodes that certainly have none."""
+    """Import the fencing topology. Return the nodes to which no fencing level can apply."""
     without = list(nodes)
     for level in topology.all("fencing-level"):
         node, number, ids = level.take("target"), parse_unsigned(level.take("index")), level.take("devices").split(",")
@@ -185,7 +186,7 @@ def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Elem
 
 
 def _add_alternatives(devices: Iterable[Device], nodes: list[str]) -> None:
-    """Give each device of these nodes its own level. Without levels, Pacemaker needs only one device to succeed."""
+    """Put each fence device of `nodes` on a separate level: without a topology, any one device suffices."""
     taken: set[tuple[str, int]] = set()
     for device in devices:
         fenced = [node for node in device.entry.plugs if node in nodes]

@@ -22,9 +22,9 @@ def add_locations(
     fences: Mapping[str, set[str]],
     opt_in: bool,
 ) -> None:
-    """Give the groups their scores and bans. Call this before groups are merged.
+    """Import location constraints as node scores and bans of the groups. Call this before merging groups.
 
-    `fences` maps each fence device's id to the nodes that it can fence. With `opt_in`, a resource may run only on the
+    `fences` maps each fence device's ID to the nodes that it can fence. With `opt_in`, a resource may run only on the
     nodes that its constraints name.
     """
     for constraint in section.all("rsc_location"):
@@ -77,7 +77,7 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, attribute
 
 
 def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, group: DraftGroup | None) -> None:
-    """Convert an attribute-based ban into a group label. `group` is None for replicas, which use possible owners."""
+    """Convert a ban by node attribute into a node label that `group` needs. It is None for replicated resources."""
     referenced, nodes = attributes.referenced_by(rule), attributes.matching_nodes(rule)
     if not referenced or nodes is None or rule.state == "closed":
         return
@@ -95,7 +95,7 @@ def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, g
 
 
 def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> list[tuple[str, int, str]]:
-    """Return each node that a constraint concerns, with its score and role. Report all other rules."""
+    """Return (node, score, role) for each node that a location constraint matches. Report unsupported rules."""
     constraint.accept()
     role, rules = constraint.take("role"), constraint.all("rule")
     if not rules:

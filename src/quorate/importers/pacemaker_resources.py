@@ -44,9 +44,9 @@ PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
 def add_meta(builder: ResourceBuilder, meta: Pairs, group: DraftGroup, nodes: int) -> None:
-    """Import the meta attributes. Those that Quorate keeps per group are added to `group`.
+    """Import a primitive's meta attributes. Those that Quorate keeps per group are added to `group`.
 
-    Several resources can inherit one attribute, and it can mean something different for each. So each one reports it.
+    An inherited attribute is reported for each resource, because its effect can differ between them.
     """
     report = builder.report
     for pair in meta.values():
@@ -98,7 +98,7 @@ def _add_clone_meta(builder: ResourceBuilder, pair: Pair, group: DraftGroup, nod
 
 
 def read_utilization(report: ImportReport, found: Pairs, *, used: bool) -> dict[str, int]:
-    """Return a capacity or a demand. `used` is True if Pacemaker's placement strategy considers utilization."""
+    """Parse a node's or resource's utilization attributes. Ignore them unless the placement strategy `used` them."""
     amounts = {}
     for pair in found.values():
         amount = parse_unsigned(pair.value)
@@ -111,7 +111,7 @@ def read_utilization(report: ImportReport, found: Pairs, *, used: bool) -> dict[
 
 
 def add_operations(builder: ResourceBuilder, primitive: Primitive, default_timeout: Pair | None) -> None:
-    """Import the timeouts, the monitor interval, and the reaction to a failed stop.
+    """Import a primitive's operations: timeouts, monitor interval, and `on-fail` of the stop.
 
     `default_timeout` is the timeout for operations that have none, or that the resource does not list.
     """
@@ -175,7 +175,6 @@ def _add_monitor(builder: ResourceBuilder, operation: Element) -> bool:
 
 
 def _add_options(builder: ResourceBuilder, operation: Element, action: str) -> None:
-    """Accept an operation's options that have no effect, and import the reaction to a failed stop."""
     operation.allow("enabled", *TRUE)
     operation.allow("record-pending", *TRUE, *FALSE)
     operation.allow("start-delay", "0", "0s")
@@ -191,7 +190,6 @@ def _add_options(builder: ResourceBuilder, operation: Element, action: str) -> N
 
 
 def _add_timeouts(builder: ResourceBuilder, timeouts: dict[str, tuple[int, Part]]) -> None:
-    """Set the timeouts. `timeouts` maps each action to its milliseconds and its source part."""
     if builder.has_agent:
         for action, (timeout_ms, part) in timeouts.items():
             if builder.set_property(part, f"{action}_timeout_ms", timeout_ms):

@@ -29,7 +29,7 @@ _TUNING: Final = ("attempts", "timeout", "interval", "debug")
 
 
 class NodeAttributes(MutableState):
-    """The node attributes that rules can test."""
+    """The Pacemaker node attributes that location rules can test."""
 
     stored: dict[str, Pairs]
     """The attributes in the CIB, by node."""
@@ -39,7 +39,7 @@ class NodeAttributes(MutableState):
     """The labels that groups need, each with its nodes."""
 
     def add_ping(self, drafts: Drafts, element: Element, primitive: Primitive) -> None:
-        """Add the check for the ping agent. `element` is the primitive, or the clone around it."""
+        """Convert an `ocf:pacemaker:ping` resource into a node check. `element` is the primitive or its clone."""
         report, given = drafts.report, primitive.parameters()
         hosts = given["host_list"].value.replace(",", " ").split() if "host_list" in given else []
         targets = tuple(f"ping://{host}" for host in hosts if parse_target(f"ping://{host}"))
@@ -64,7 +64,7 @@ class NodeAttributes(MutableState):
         report.mark_imported(primitive.element, f"check {name}")
 
     def check_of(self, rule: Element) -> str:
-        """Return the check that replaces a rule, if the rule prefers ping connectivity on every node, or else ""."""
+        """Return the name of the ping check that replaces a connectivity rule, or "" for any other rule."""
         for attribute, (check, best) in self.pings.items():
             if rule.take("score-attribute") == attribute:
                 sign, wanted = 1, {(False, True), (True, True)}
@@ -85,12 +85,12 @@ class NodeAttributes(MutableState):
         return None if None in found.values() else [node for node, holds in found.items() if holds]
 
     def referenced_by(self, rule: Element) -> list[str]:
-        """Return the names of the stored attributes that a rule tests."""
+        """Return the names of the CIB's permanent node attributes that a rule tests."""
         referenced = {one.take("attribute") for one in rule.walk() if one.tag == "expression"}
         return sorted(name for name in referenced if any(name in pairs for pairs in self.stored.values()))
 
     def label_of(self, rule: Element, banned: list[str]) -> str:
-        """Return a label if a rule bans exactly the nodes that lack one attribute value, or else ""."""
+        """Return the node label that replaces a rule banning all nodes without one attribute value, or ""."""
         allowed = [node for node in self.stored if node not in banned]
         for one in rule.all("expression") if parse_score(rule.take("score")) == -INFINITY else ():
             name, value = one.take("attribute"), one.take("value").casefold()

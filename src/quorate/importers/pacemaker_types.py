@@ -46,7 +46,7 @@ COMMON: Final = {one.name: one for one in RESOURCE_PROPERTIES}
 
 
 class Conversion(LocalValue):
-    """A Quorate type that replaces an agent."""
+    """The mapping from an OCF agent and its parameters to a built-in resource type and its properties."""
 
     type: str
     names: Mapping[str, str]
@@ -101,7 +101,7 @@ REDIS: Final = Conversion("redis", {"port": "port", "user": "user"})
 
 
 class ResourceBuilder:
-    """Builds a resource. It takes only values that the cluster will accept, and reports all others."""
+    """Builds an imported resource. Invalid property values go into the import report instead."""
 
     def __init__(self, report: ImportReport, name: str, type_name: str, manifest: Manifest | None) -> None:
         self.report, self.name, self.manifest = report, name, manifest
@@ -114,7 +114,7 @@ class ResourceBuilder:
         return self.draft.type.startswith(("ocf:", AGENT_TYPES))
 
     def set_property(self, part: Part, name: str, value: PropertyValue) -> bool:
-        """Set a type-specific property and return True. If the value is invalid, report `part` instead."""
+        """Set a property of the resource type and return True. If invalid, report `part` and return False."""
         if self.manifest is None:
             definition = PropertyDefinition(
                 name=name, kind=PropertyKind.STRING, words="", secret=is_secret_name(name), may_be_secret=True
@@ -141,7 +141,7 @@ class ResourceBuilder:
         return True
 
     def set_common(self, part: Part, name: str, value: PropertyValue) -> bool:
-        """Set a common property and return True. If the value is invalid, report `part` instead."""
+        """Set a property that all resources have and return True. If invalid, report `part` and return False."""
         if not self._fits(part, COMMON[name], value):
             return False
         self.draft.settings[name] = value
@@ -149,7 +149,7 @@ class ResourceBuilder:
         return True
 
     def require_secret(self, part: Part, name: str) -> None:
-        """Declare a secret in the file, and tell the administrator to supply its value."""
+        """Declare a secret property without its value, and ask in the import report that it be supplied."""
         self.draft.secrets.append(name)
         self.report.mark_changed(part, warning("import_secret", secret=name, name=self.name))
 
@@ -175,7 +175,7 @@ class ResourceBuilder:
 
 
 def convert_primitive(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> ResourceBuilder | None:
-    """Return the resource for a primitive that runs on one node. If no type fits, report it and return None."""
+    """Convert a non-promotable primitive into a resource. Report it and return None if no type fits."""
     element, agent, given = primitive.element, primitive.agent, primitive.parameters()
     match primitive.resource_class, primitive.provider:
         case "ocf", "heartbeat" if conversion := _conversion(agent, given):
@@ -211,7 +211,7 @@ def convert_primitive(report: ImportReport, find: FindType, primitive: Primitive
 
 
 def convert_promotable(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> ResourceBuilder | None:
-    """Return the resource for a promotable clone's primitive, or None if no type has such replicas."""
+    """Convert a promotable clone's primitive into a replicated resource, or return None if no type fits."""
     element, given = primitive.element, primitive.parameters()
     match primitive.resource_class, primitive.provider, primitive.agent:
         case "ocf", "heartbeat", "pgsql" | "pgsqlms" as agent:
@@ -240,7 +240,6 @@ def convert_promotable(report: ImportReport, find: FindType, primitive: Primitiv
 
 
 def _conversion(agent: str, given: Pairs) -> Conversion | None:
-    """Return the type that can replace an agent with these parameters."""
     values = {name: pair.value for name, pair in given.items()}
     match agent:
         case "IPaddr2" if values.get("nic") == "lo" and "lvs_support" not in values:

@@ -16,7 +16,7 @@ from quorate.wire.configuration_file import write_file
 
 
 class ImportedLine(Value, frozen=True, kw_only=True):
-    """A part of the source configuration and what it became. An empty `result` means that it is not needed."""
+    """An import report entry: a source item and what it became. An empty `result` means it is not needed."""
 
     line: int
     source: str
@@ -43,44 +43,44 @@ State = Literal["unread", "overridden", "read", "closed"]
 
 
 class TrackedPart:
-    """The base class of parts, which holds their line number and state."""
+    """The base class of CIB elements and keepalived statements, which tracks if they were imported."""
 
     def __init__(self, line: int) -> None:
         self.line = line
         self.state: State = "unread"
 
     def accept(self) -> None:
-        """Mark the part as handled. It gets no line in the report, because its parent object has one."""
+        """Mark this source item as handled, without an entry in the import report."""
         if self.state != "closed":
             self.state = "read"
 
 
 class Part(Protocol):
-    """A part of the source configuration: an XML element or a statement."""
+    """An item of the configuration that is imported: a CIB element or a keepalived statement."""
 
     line: int
     state: State
 
     @property
     def title(self) -> str:
-        """The part's name in the report. It contains no secret."""
+        """The item's label in the import report. It contains no secret."""
 
     @property
     def holder(self) -> str:
-        """The name of the object that contains the part."""
+        """The label of the enclosing item in the import report."""
 
     def parts(self) -> Sequence[Part]:
-        """Return the direct children."""
+        """Return the nested elements or statements."""
 
     def unread_details(self) -> Iterable[str]:
-        """Return the part's attributes or arguments that the importer has not read."""
+        """Return the item's attributes or arguments that the importer has not handled."""
 
     def accept(self) -> None:
-        """Mark the part as handled."""
+        """Mark this source item as handled, without an entry in the import report."""
 
 
 class ImportReport:
-    """Collects the report while the configuration `source` is imported."""
+    """Records for each item of a Pacemaker or keepalived configuration whether and how it was imported."""
 
     def __init__(self, source: Part) -> None:
         self._source = source
@@ -92,39 +92,39 @@ class ImportReport:
         source.accept()
 
     def mark_imported(self, part: Part, result: str) -> None:
-        """Record what a part was converted to."""
+        """Record that a source item was imported. `result` describes what it became."""
         part.accept()
         self._significant.add(part)
         self._lines.append(ImportedLine(line=part.line, source=part.title, result=result))
 
     def mark_unneeded(self, part: Part) -> None:
-        """Record that a part has no effect, or that Quorate behaves the same without it."""
+        """Record that a source item has no effect, or that Quorate behaves the same without it."""
         part.accept()
         self._unneeded.append(part)
 
     def mark_unused(self, part: Part, why: str) -> None:
-        """Record that the source itself does not use a part, so nothing in it matters."""
+        """Record that a source item and its children had no effect in the original cluster, and why."""
         part.state = "closed"
         self._lines.append(ImportedLine(line=part.line, source=f"{part.title}, {why}"))
 
     def mark_changed(self, part: Part, problem: Problem) -> None:
-        """Record that a part was carried over with a different meaning."""
+        """Record a warning that a source item was imported with different behavior."""
         part.accept()
         self._problems.append((part.line, replace(problem, where=f"line {part.line}")))
 
     def mark_skipped(self, part: Part, problem: Problem | None = None) -> None:
-        """Record that a part was left out with everything in it. `problem` can say why, and what to do instead."""
+        """Record that a source item and its children were not imported. `problem` can give reason and advice."""
         self._significant.add(part)
         self.mark_changed(part, problem or warning("import_setting", setting=part.title, name=part.holder))
         part.state = "closed"
 
     def problems(self) -> tuple[Problem, ...]:
-        """Return all problems in line order. Every part that is still unread becomes a problem."""
+        """Return all import warnings in line order, including one for each source item that was not handled."""
         self._report_rest(self._source)
         return tuple(problem for _, problem in sorted(dict.fromkeys(self._problems), key=lambda one: one[0]))
 
     def finish(self, configuration: Configuration, name: str, notes: Sequence[str] = ()) -> ImportResult:
-        """Return the configuration file, headed by `notes` and the report. `name` is the source's name."""
+        """Return the import's result: the configuration file, with `notes` and the report as a comment header."""
         problems = self.problems()
         needless = (
             ImportedLine(line=one.line, source=f"{one.title} of {one.holder}")

@@ -33,7 +33,7 @@ MODULES: Final = {
     "storage": "quorate.node.quorum.storage_process",
 }
 ROLES: Final = (*MODULES, "etcd", "quorum")
-"""The roles of a node's processes. Each process can be killed or stopped individually by its role."""
+"""The names of a node's processes, by which fault injection selects them."""
 
 SIGNAL_TIMEOUT_S: Final = 5.0
 """Seconds to wait for a signal to take effect. A process that takes longer is blocked in the kernel."""
@@ -54,7 +54,7 @@ class Backend(Protocol):
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
         """Create a machine and connect its networks. Only the init process runs on it.
 
-        A machine with systemd also starts its services. With `bare`, its node is not started.
+        A machine with systemd also starts its services. With `bare`, the Quorate service is not started.
         """
 
     def power_off(self, machine: Machine) -> None:
@@ -94,7 +94,7 @@ class Backend(Protocol):
         """Return the host PIDs of all of the machine's processes."""
 
     def node_processes(self, machine: Machine) -> dict[str, list[int]]:
-        """Return the node's processes by role, with the PIDs that `kill` and `stop` take."""
+        """Map the name of each process of the node, such as `sentinel` or `etcd`, to its PIDs."""
 
     def kill(self, machine: Machine, pids: Sequence[int]) -> None:
         """Kill processes of the machine's node with SIGKILL."""
@@ -126,7 +126,7 @@ class SharedKernelBackend(abc.ABC):
         """Return the PIDs of all of the machine's processes."""
 
     def node_processes(self, machine: Machine) -> dict[str, list[int]]:
-        """Return the node's processes by role."""
+        """Map the name of each process of the node, such as `sentinel` or `etcd`, to its PIDs."""
         return processes_by_role(self.processes(machine))
 
     def kill(self, machine: Machine, pids: Sequence[int]) -> None:
@@ -189,14 +189,14 @@ def base_environment() -> dict[str, str]:
 
 
 def role_of(arguments: Sequence[str]) -> str | None:
-    """Return the role of the node process with this command line, or None for any other program."""
+    """Identify a Quorate process, such as `sentinel` or `etcd`, by its argv. Return None for other programs."""
     if arguments and Path(arguments[0]).name == "etcd":
         return "quorum" if f"--name={MEMBER_NAME}" in arguments else "etcd"
     return next((role for role, module in MODULES.items() if tuple(arguments[2:4]) == python_module(module)[2:]), None)
 
 
 def processes_by_role(pids: Iterable[int]) -> dict[str, list[int]]:
-    """Return those of `pids` that belong to a node, by role."""
+    """Group the Quorate processes among `pids` by kind, such as `sentinel` or `etcd`."""
     found: dict[str, list[int]] = {}
     for pid in pids:
         with contextlib.suppress(OSError):

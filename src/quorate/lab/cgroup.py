@@ -96,7 +96,6 @@ def _wait(group: Path, key: str, value: str, timeout_s: float = WAIT_TIMEOUT_S) 
 
 @contextlib.contextmanager
 def _ignore_removed() -> Iterator[None]:
-    """Suppress the errors that mean that the cgroup was removed."""
     try:
         yield
     except OSError as problem:

@@ -1,8 +1,10 @@
-"""Creates a lab, finds it again in later commands, injects faults into it, and removes it.
+"""Creates a lab (a test cluster on one host), injects faults into it, and removes it.
 
 `Lab.create` first writes the plan and the ledger, which lists everything that the lab changes on the host. So `quorate
 lab down` can also remove a partially created lab. A lock on the lab's directory serializes the commands that change it.
-Fault injection methods return the boot time at which the fault began, which locates the fault in a prober's record.
+
+Fault injection methods return the time (CLOCK_BOOTTIME) at which the fault began, to match it with the prober's
+samples.
 """
 
 from __future__ import annotations
@@ -59,7 +61,7 @@ class MachineStatus:
 
 
 class Lab:
-    """An existing lab: injects faults, and starts and stops machines."""
+    """A test cluster on this host. Its methods inject faults, and start and stop machines."""
 
     def __init__(self, plan: Plan, directory: Path) -> None:
         self.plan = plan
@@ -79,7 +81,7 @@ class Lab:
 
     @property
     def has_weak_isolation(self) -> bool:
-        """True if this lab's nodes run programs without PID namespaces."""
+        """True if the lab's nodes run resources without PID namespaces, so a program could outlive its node."""
         return any((self.directory / machine.name / MARKER).exists() for machine in self.plan.node_machines)
 
     @staticmethod
@@ -156,7 +158,7 @@ class Lab:
         return began_s
 
     def power_on(self, name_or_number: str | int, program: tuple[str, ...] | None = ("quorate",)) -> float:
-        """Power on a machine. Its node also starts, unless `program` is None."""
+        """Power on a machine, and start Quorate on it with the command `program`, unless that is None."""
         machine = self.machine(name_or_number)
         with self.locked():
             if self.backend.is_on(machine):
@@ -192,7 +194,7 @@ class Lab:
     def partition(
         self, sender: str | int, receiver: str | int, *, one_way: bool = False, networks: Sequence[str] = ()
     ) -> float:
-        """Drop all packets from one machine to another.
+        """Drop all packets from one machine to another, and return the time at which this began.
 
         Unless `one_way` is True, also drop the reverse direction. `others` means all machines except the other one
         named.
@@ -233,7 +235,7 @@ class Lab:
         return began_s
 
     def freeze(self, name_or_number: str | int, role: str | None = None) -> float:
-        """Freeze a machine and disconnect its networks. With `role`, only send SIGSTOP to that process."""
+        """Freeze a machine and disconnect its networks, or with `role`, send SIGSTOP to only that process."""
         machine = self.machine(name_or_number)
         with self.locked():
             if role is not None:
@@ -256,7 +258,7 @@ class Lab:
         return began_s
 
     def kill(self, name_or_number: str | int, roles: Sequence[str]) -> float:
-        """Kill processes of a node with SIGKILL. The role `all` means all of them.
+        """Send SIGKILL to the named processes of a node, such as `sentinel`, `etcd` or `all`.
 
         All processes are looked up before the first one is killed.
         """

@@ -32,7 +32,7 @@ class ExecutionTarget(Value, frozen=True, kw_only=True):
 
 
 class Request(Value, frozen=True, kw_only=True):
-    """A command, and the machine on which it runs."""
+    """A request to the fork server to run a `quorate` command on a lab machine."""
 
     execution_target: ExecutionTarget
     words: tuple[str, ...]

@@ -22,7 +22,7 @@ class LogEntry:
 
 
 def read_logs(directory: Path, since_s: float = 0.0) -> list[LogEntry]:
-    """Return the log entries of all nodes since the boot time `since_s`, in chronological order."""
+    """Return all nodes' log entries since `since_s` (CLOCK_BOOTTIME), in chronological order."""
     found: list[LogEntry] = []
     for path in (*directory.glob("node*/log/service.log"), *directory.glob("node*/root/var/log/quorate/service.log")):
         machine = path.relative_to(directory).parts[0]
@@ -57,7 +57,7 @@ class Phases:
 
 
 def measure_phases(entries: list[LogEntry], group: str, began_s: float) -> Phases | None:
-    """Return the phases of the group's first change of owner after `began_s`, or None if there was none."""
+    """Measure the phases of the group's first failover or move after `began_s`. Return None without one."""
     suspected = {"suspect", "suspect at a quicker pace"}
     detected = next((e.at_s for e in entries if e.event == "authority" and e.fields.get("branch") in suspected), None)
     assigned = [e for e in entries if e.event == "assignment" and e.fields.get("group_name") == group]

@@ -44,7 +44,7 @@ a power loss, and is readable while the machine is off."""
 
 
 def main(machine: str, directory: Path, ledger: Ledger, options: Sequence[str]) -> None:
-    """Create a machine's namespaces, fork its init process, and record that process in the ledger."""
+    """Create a machine's namespaces, fork its init process, and record the PID for the lab's cleanup."""
     kernel.unshare(ALL_NAMESPACES | CLONE_NEWCGROUP if options else ALL_NAMESPACES)
     parent_done, release_child = os.pipe()
     child = os.fork()

@@ -64,7 +64,7 @@ class Process:
 
 
 class Ledger:
-    """The append-only list of a lab's processes, cgroups and disks."""
+    """An append-only file that lists a lab's processes, cgroups and disks, so that they can be cleaned up."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -138,7 +138,6 @@ def _process(entry: dict[str, object]) -> Process:
 
 
 def _stat(pid: int) -> tuple[str, int] | None:
-    """Return the state letter and the start time of a process, or None if it does not exist."""
     try:
         fields = stat_fields(pid)
     except (FileNotFoundError, ProcessLookupError):

@@ -36,7 +36,7 @@ _ON: Final = "on"
 
 
 def limitations() -> list[str]:
-    """Return the limitations of a new loopback lab, with their reasons."""
+    """Return messages for the user on what a lab without namespaces cannot do, and why."""
     limits = (
         f"This lab has no network namespaces, because {why_no_namespaces() or 'you have used --loopback'}. All nodes "
         "use loopback addresses of this machine. IP address resources do not work, and connections cannot be cut."
@@ -45,7 +45,7 @@ def limitations() -> list[str]:
 
 
 def choose_block(directory: Path, nodes: int) -> str:
-    """Return the first three bytes of a new lab's loopback addresses. No node of another lab runs on them.
+    """Choose an unused /24 of loopback addresses for a new lab, and return its first three octets.
 
     The search begins at a hash of the lab's directory, because a lab that is being created has no sockets yet.
     """
@@ -71,7 +71,7 @@ class Loopback(SharedKernelBackend):
         self._directory = directory
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
-        """Create the node's directory and its power-on marker file. The node never starts by itself."""
+        """Create the node's directory and its power-on marker file. Quorate is not started."""
         del bare
         (self._directory / machine.name / "root").mkdir(parents=True, exist_ok=True)
         if not can_isolate_programs():
@@ -127,7 +127,10 @@ class Loopback(SharedKernelBackend):
 
     @override
     def processes(self, machine: Machine) -> list[int]:
-        """Return the PIDs of all processes that have, or may have, the node's marker in their environment."""
+        """Return the PIDs of the node's processes, found by a marker in their environment.
+
+        Their children are included if their environment cannot be read.
+        """
         mark = f"{MACHINE_ENVIRONMENT}={self._directory / machine.name}".encode()
         found, unreadable = list[int](), set[int]()
         for entry in os.listdir("/proc"):  # noqa: PTH208 - a Path per process is slow

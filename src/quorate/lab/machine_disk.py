@@ -102,7 +102,6 @@ def _create(file: Path) -> None:
 
 
 def _devices(file: Path) -> list[str]:
-    """Return the loop devices of a file."""
     found, wanted = [], f"{file.resolve()}\n"
     for device in Path("/sys/block").glob("loop*"):
         with contextlib.suppress(OSError):  # the device is not in use

@@ -34,7 +34,7 @@ BOOT_TIMEOUT_S: Final = 120.0
 
 
 class Namespaces(SharedKernelBackend):
-    """Runs a lab's machines in namespaces."""
+    """The lab backend that runs each machine in its own Linux namespaces and cgroup. It needs root."""
 
     def __init__(self, plan: Plan, directory: Path) -> None:
         root = cgroup.find_root()
@@ -52,7 +52,7 @@ class Namespaces(SharedKernelBackend):
         self.partition, self.heal, self.partitions = switch.cut, switch.heal, switch.partitions
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
-        """Create a machine and connect its networks. With `bare`, systemd does not start the node."""
+        """Create a machine and connect its networks. With `bare`, systemd does not start Quorate."""
         systemd = self._has_systemd(machine)
         self._create_cgroups(self._cgroup_of(machine), self._command_cgroup(machine))
         directory = self._directory / machine.name
@@ -176,7 +176,6 @@ class Namespaces(SharedKernelBackend):
         return self._group / machine.name
 
     def _command_cgroup(self, machine: Machine) -> Path:
-        """Return the cgroup in which commands on this machine run."""
         return self._cgroup_of(machine) / _COMMANDS if self._has_systemd(machine) else self._cgroup_of(machine)
 
     def _has_systemd(self, machine: Machine) -> bool:

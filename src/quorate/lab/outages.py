@@ -42,7 +42,7 @@ class Probe:
 
     @property
     def completed_ms(self) -> float:
-        """Return the boot time, in milliseconds, at which this probe's result was known."""
+        """Return the time (CLOCK_BOOTTIME, in ms) at which this probe completed."""
         return self.sent_ms + self.latency_ms
 
 
@@ -50,7 +50,7 @@ class Probe:
 class Outage:
     """A period in which clients got no response from the service.
 
-    `end_ms` is None if the outage outlasts the record. `length_ms` is then only the known part.
+    `end_ms` is None if the outage lasted beyond the last probe. `length_ms` is then a lower bound.
     """
 
     begin_ms: float
@@ -78,15 +78,15 @@ class SplitBrain:
 
 
 def read_probes(path: Path) -> list[Probe]:
-    """Return all probes in a record, in the order sent. An incomplete last line is ignored."""
+    """Read the prober's JSON Lines file, in the order sent. An incomplete last line is ignored."""
     whole, _, _ = path.read_text().rpartition("\n")
     return sorted((Probe(**json.loads(line)) for line in whole.splitlines()), key=lambda probe: probe.sent_ms)
 
 
 def find_outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list[Outage]:
-    """Return every outage that is longer than the threshold.
+    """Return every gap between successful probes that is longer than the threshold.
 
-    The time before the first successful probe does not count.
+    The time before the first successful probe is ignored.
     """
     ordered = sorted(probes, key=lambda probe: probe.sent_ms)
     served = [probe for probe in ordered if probe.ok]
@@ -165,7 +165,6 @@ def find_split_brain(probes: Iterable[Probe]) -> list[SplitBrain]:
 
 
 def _active_periods(responses: Sequence[Probe]) -> list[tuple[float, float]]:
-    """Return the periods in which the node that sent these responses was certainly active."""
     periods: list[tuple[float, float]] = []
     begin_ms = responses[0].completed_ms
     for earlier, later in pairwise(responses):

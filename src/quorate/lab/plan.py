@@ -154,7 +154,7 @@ class Hardware:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The plan of one lab. `word` is a random suffix that keeps the cgroup names of labs distinct."""
+    """The configuration of a lab. `word` is a random suffix that keeps the cgroup names of labs distinct."""
 
     name: str
     nodes: int
@@ -195,7 +195,7 @@ class Plan:
 
     @property
     def slow(self) -> int:
-        """Return the slowdown factor: real seconds per second of a node."""
+        """Return the factor by which the clocks of emulated machines are slowed down, or else 1."""
         return self.hardware.slow if self.hardware else 1
 
     @property
@@ -223,12 +223,12 @@ class Plan:
         raise LabError("input_unknown", kind="machine", name=repr(name_or_number), known=names)
 
     def write(self, folder: Path) -> None:
-        """Write this plan to the lab's directory."""
+        """Write the lab's configuration to its directory."""
         (folder / PLAN_FILE).write_text(json.dumps(asdict(self), indent=1) + "\n")
 
     @staticmethod
     def read(folder: Path) -> Plan:
-        """Read the plan of the lab in a directory. Raise LabError if there is no lab."""
+        """Read a lab's configuration from its directory. Raise LabError if there is no lab."""
         try:
             plan = dict(json.loads((folder / PLAN_FILE).read_text()))
             hardware = plan.pop("hardware", None)

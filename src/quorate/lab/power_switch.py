@@ -35,7 +35,7 @@ sys.exit({{"on": 0, "off": 0 if given["action"] == "off" else 2}}.get(answer, 1)
 
 @contextlib.contextmanager
 def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]:
-    """Run the switch for the duration of the `with` block. `power_off` powers off a machine if it is on."""
+    """Run the lab's fence device during the `with` block. It calls `power_off` to fence a machine."""
 
     class Connection(socketserver.StreamRequestHandler):
         @override
@@ -58,7 +58,7 @@ def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]
 
 
 def _handle_request(lab: Lab, power_off: Callable[[str], object], action: str, name: str) -> str:
-    """Execute a fence agent's request. Return the machine's power state."""
+    """Return the machine's power state after the request."""
     if action == "monitor":
         return "on"
     machine = lab.machine(name)

@@ -26,7 +26,7 @@ def can_use_namespaces() -> bool:
 
 @functools.cache
 def why_no_namespaces() -> str:
-    """Return why only a loopback lab is possible, or "" if namespaces work."""
+    """Return the reason why a lab cannot use namespaces on this host, or "" if it can."""
     if os.geteuid() != 0:
         return "you are not root"
     if not _can_unshare("--net", "--uts", "--ipc", "--mount-proc"):
@@ -45,7 +45,7 @@ def why_no_namespaces() -> str:
 
 @functools.cache
 def can_isolate_programs() -> bool:
-    """Return True if a node of this user can give each program a PID namespace, as an installed node does."""
+    """Return True if the current user can create the PID namespaces that sandbox resources."""
     user = ["--map-current-user"] if os.geteuid() else []
     return _can_unshare(*user, *(["--mount-proc"] if mounts_are_shared() else []))
 

@@ -24,7 +24,8 @@ from quorate.lab.systemd_machine import SOURCE
 
 PROGRAM: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
 DEFAULT_SLOWDOWN: Final = 6
-"""With this factor, three emulated nodes with the `wide` profile keep their leases on two cores."""
+"""The default factor by which guest clocks are slowed. Three emulated nodes with the `wide` profile then keep their
+leases on two cores."""
 PROBE_TIMEOUT_S: Final = 20.0
 MONITOR_TIMEOUT_S: Final = 60.0
 CONSOLE_LOG: Final = "console.log"
@@ -41,7 +42,7 @@ _SKIPPED: Final = "skipped-time"
 
 
 def prepare(directory: Path, wanted: Hardware) -> Hardware:
-    """Build the image in a lab's directory. Return the hardware with the host-dependent settings filled in."""
+    """Build the VM image in a lab's directory. Return the VM settings, completed with KVM or emulation."""
     script, image = SOURCE / "scripts/lab-image", directory / IMAGE_DIRECTORY
     if not script.exists():
         raise LabError("lab_image_failed", problem="this installation of Quorate has no scripts/lab-image")
@@ -112,7 +113,7 @@ def command(directory: Path, machine: Machine, hardware: Hardware, options: Sequ
 
 
 def slow_clock_environment(directory: Path, hardware: Hardware) -> dict[str, str]:
-    """Return the environment variables that make a program use the clock of the lab's machines."""
+    """Return the environment variables that slow a program's clock like that of the emulated machines."""
     return {"LD_PRELOAD": str(directory / IMAGE_DIRECTORY / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
 
 
@@ -122,7 +123,7 @@ def skip_idle_command(directory: Path) -> tuple[str, ...]:
 
 
 def skipped_s(directory: Path) -> float:
-    """Return by how many seconds the machines' clocks have been advanced so far."""
+    """Return the total seconds by which the guest clocks have been fast-forwarded while the host was idle."""
     file = directory / _SKIPPED
     return int.from_bytes(file.read_bytes(), sys.byteorder) / 1e9 if file.exists() else 0.0
 

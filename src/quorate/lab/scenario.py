@@ -46,7 +46,7 @@ MAX_CMDLINE_BYTES = 1 << 16
 
 @dataclass(frozen=True, slots=True)
 class StepResult:
-    """The downtime that a step caused for clients, and the duration of its phases."""
+    """The downtime that one injected failure or operation caused, and the duration of its phases."""
 
     outage_ms: float
     node_before: str

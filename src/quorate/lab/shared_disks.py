@@ -70,9 +70,9 @@ class SharedDisks:
             _run("losetup", "--detach", device)
 
     def power_off(self, machine: str | int) -> float:
-        """Power off a machine. Data that it has not written to the disks is lost.
+        """Power off a machine, dropping its unsynced writes. Return the time (CLOCK_BOOTTIME) of the power loss.
 
-        Return the boot time at which this began. Do nothing if another thread has already powered it off.
+        Do nothing if another thread has already powered it off.
         """
         target = self.lab.machine(machine)
         began_s = boot_time_s()
@@ -96,7 +96,6 @@ class SharedDisks:
 
 
 def _run(*argv: str) -> str:
-    """Run a program on the host and return its output. Raise LabError if it fails."""
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if done.returncode:
         raise LabError("lab_program_failed", command=" ".join(argv), problem=backends.error_text(done))

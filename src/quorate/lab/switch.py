@@ -34,7 +34,7 @@ _SKIP_DAD: Final = read_script(__file__, "skip-dad")
 
 
 class Switch:
-    """Controls the switch of one lab. `inside` wraps commands to run in its namespace."""
+    """A lab's virtual network switch. `inside` wraps commands to run in the switch's network namespace."""
 
     def __init__(self, inside: CommandWrapper) -> None:
         self._inside = inside
@@ -126,7 +126,6 @@ def _text(lines: Iterable[str]) -> str:
 
 
 def _execute(argv: Sequence[str], text: str = "", *, ignore_errors: bool = False) -> str:
-    """Run a command with `text` as its input. Return its output, or raise LabError with its error message."""
     done = subprocess.run(argv, input=text, capture_output=True, text=True, check=False)
     if done.returncode and not ignore_errors:
         command = " ".join((*argv[-3:], *text.split()))

@@ -147,7 +147,7 @@ class VirtualMachines(Namespaces):
 
     @override
     def node_processes(self, machine: Machine) -> dict[str, list[int]]:
-        """Return a node's processes by role, with guest PIDs. Return nothing if the machine does not respond."""
+        """Map each Quorate process on the machine to its guest PIDs. Empty if the machine does not respond."""
         found: dict[str, list[int]] = {}
         with contextlib.suppress(LabError):  # it is off, paused or booting
             lines = self._on_machine(machine, "ps", "-eww", "-o", "pid=,args=") if machine.number else []

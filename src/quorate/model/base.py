@@ -1,7 +1,7 @@
-"""Base classes of values, and their JSON serialization.
+"""Base classes of Quorate's immutable data types, and their JSON serialization.
 
-Decoding drops unknown fields. So a cluster writes fields that an older release would lose only after its functional
-level is raised.
+Decoding drops unknown fields. So a cluster writes new fields, which an older release would lose, only after its
+functional level is raised.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
 
 
 def with_all_fields(value: object) -> Any:  # noqa: ANN401 - JSON is what it is
-    """Return the value as plain data with every field, so that programs need not know the defaults."""
+    """Convert a value to built-in types, including the fields that have their default value."""
     if isinstance(value, dict):
         return {key: with_all_fields(entry) for key, entry in value.items()}
     if isinstance(value, list | tuple):
@@ -88,7 +88,7 @@ def with_all_fields(value: object) -> Any:  # noqa: ANN401 - JSON is what it is
 
 
 def encode_all_fields(value: Value) -> bytes:
-    """Return the value as JSON with every field, so that programs need not know the defaults."""
+    """Serialize a value as JSON, including the fields that have their default value."""
     return msgspec.json.encode(_complete(value))
 
 
@@ -99,13 +99,12 @@ def _complete(value: Value) -> msgspec.Struct:
 
 @cache
 def _complete_type(kind: type[Value]) -> type[msgspec.Struct]:
-    """Return a type with the same fields that has no defaults, so that its JSON contains every field."""
+    """Derive a struct type without defaults, so that msgspec serializes every field."""
     fields = [(field.name, _complete_hint(field.type)) for field in msgspec.structs.fields(kind)]
     return msgspec.defstruct(kind.__name__, fields, kw_only=True)
 
 
 def _complete_hint(hint: Any) -> Any:  # noqa: ANN401 - a type hint
-    """Return a type hint in which each type of value is replaced. Plain data pass through unchecked."""
     if isinstance(hint, type) and not isinstance(hint, GenericAlias) and issubclass(hint, Value):
         return _complete_type(hint)
     inner = tuple(entry if entry in {..., None, type(None)} else _complete_hint(entry) for entry in get_args(hint))

@@ -10,7 +10,7 @@ MEMBER = "member/"
 JOIN = "join/"
 SPEC = "spec/"
 LAST_SPECIFIED = "last-specified"
-"""An empty record that every spec change rewrites. Its revision guards the next change."""
+"""An empty record that every configuration change rewrites, for compare-and-swap on its revision."""
 SPEC_NODE = "spec/node/"
 SPEC_GROUP = "spec/group/"
 SPEC_RESOURCE = "spec/resource/"
@@ -31,15 +31,14 @@ INTENT_NODE = "intent/node/"
 INTENT_GROUP = "intent/group/"
 ASSIGNMENT = "assignment/"
 LAST_ASSIGNED = "last-assigned"
-"""An empty record that every transaction with assignments rewrites. Its revision guards the next one."""
+"""An empty record that every write of group assignments rewrites, for compare-and-swap on its revision."""
 STATUS = "fact/"
 StatusKind = Literal[
     "adapters", "keys", "lapses", "paths", "quorum", "servers", "software", "store", "types", "units", "watchdog"
 ]
-"""The kinds of status that a node reports: network interfaces (`adapters`), key rotation progress, suspensions and
-stalls (`lapses`), the nodes that it hears on each network (`paths`), quorum storage, software, its etcd member
-(`store`), unusable resource types, systemd units of resources, servers that run outside the cluster, and its
-watchdog."""
+"""The kinds of status that a node reports: network interfaces (`adapters`), key rotation progress, lease expiries
+and stalls (`lapses`), reachable nodes per network (`paths`), quorum storage, software, its etcd member (`store`),
+unusable resource types, systemd units of resources, servers that run outside the cluster, and its watchdog."""
 PATHS = "/paths"
 """Suffix of the status key under which a node reports whose heartbeats it receives."""
 NAME = "name/"
@@ -81,7 +80,7 @@ CHECKPOINT_DATA = "checkpoint-data/"
 """The content of checkpoints, in chunks. This content is read only to restore a checkpoint."""
 
 REPLICATION = "replication/"
-"""What is certain about the replicas of each replicated resource, by resource."""
+"""The authoritative replication state of each replicated resource, by resource."""
 
 GROUP_DATA = "group-data/"
 """Keys that a group's programs have stored, by group. Not cached."""
@@ -189,7 +188,7 @@ def status_check(node: int, check: str) -> str:
 
 
 def name(kind: str, text: str) -> str:
-    """Return the key that keeps a name unique in its class. Names that differ only in case have the same key (I-13)."""
+    """Return the store key that reserves an object's name within its kind, case-insensitively (I-13)."""
     return f"{NAME}{kind}/{text.casefold()}"
 
 

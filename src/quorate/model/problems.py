@@ -25,7 +25,7 @@ MAX_NAME_LENGTH: Final = 64
 MAX_COMPARED_NAMES: Final = 200
 """Maximum number of candidates for a suggestion that get the cheap comparison (`quick_ratio`)."""
 MAX_ALIGNED_NAMES: Final = 8
-"""Maximum number of those that get the full comparison, which can take milliseconds each."""
+"""Maximum number of candidates for a suggestion that get the full comparison, which can take milliseconds each."""
 
 
 class Severity(enum.Enum):
@@ -51,16 +51,15 @@ class Problem(Value, frozen=True, kw_only=True):
 
 
 def error(code: str, *, where: str = "", override: str | None = None, similar: str = "", **values: object) -> Problem:
-    """Return a problem that stops the request.
+    """Build a `Problem` with error severity from the message catalog's entry for `code`.
 
-    `values` fill the placeholders in the catalogue's text and remedy for `code`. With `similar`, the remedy suggests
-    that name instead.
+    `values` fill the placeholders in its text and remedy. If `similar` is given, the remedy is "did you mean …?".
     """
     return _problem(Severity.ERROR, code, where, override, similar, values)
 
 
 def warning(code: str, *, where: str = "", similar: str = "", **values: object) -> Problem:
-    """Return a problem that is only shown, with its text and remedy from the catalogue."""
+    """Build a `Problem` with warning severity from the message catalog's entry for `code`."""
     return _problem(Severity.WARNING, code, where, None, similar, values)
 
 
@@ -117,7 +116,7 @@ def similar_name(name: str, known: Iterable[str]) -> str:
 def limited_problems(
     found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_PROBLEMS
 ) -> list[Problem]:
-    """Return problems for the first `max_problems` entries of `found`, plus one that counts the rest."""
+    """Convert at most `max_problems` entries of `found` to problems, and add one that says how many were omitted."""
     problems = [problem(each) for each in found[:max_problems]]
     if len(found) > max_problems:
         problems.append(error("more_problems", more=pluralize(len(found) - max_problems, "more problem")))
@@ -130,7 +129,7 @@ def has_errors(problems: Iterable[Problem]) -> bool:
 
 
 class Refused(Exception):
-    """Raised if a request is refused because of these problems. The same request would be refused again."""
+    """Raised if a request is rejected, with the reasons in `problems`. Retrying the same request does not help."""
 
     def __init__(self, problems: Iterable[Problem]) -> None:
         self.problems = tuple(problems)

@@ -1,4 +1,4 @@
-"""Values for reading, writing and watching the cluster database."""
+"""Data types for reading, writing and watching the cluster database."""
 
 from __future__ import annotations
 
@@ -27,20 +27,20 @@ class KeyValue(LocalValue):
 
 
 class Absent(LocalValue):
-    """A guard that is met if the key does not exist."""
+    """A transaction guard (an etcd compare) that holds if the key does not exist."""
 
     key: str
 
 
 class Unchanged(LocalValue):
-    """A guard that is met if the key exists and `mod_revision` is the revision of its last write."""
+    """A transaction guard (an etcd compare) that holds if the key was last modified at `mod_revision`."""
 
     key: str
     mod_revision: int
 
 
 class Equals(LocalValue):
-    """A guard that is met if the key exists and has exactly this value."""
+    """A transaction guard (an etcd compare) that holds if the key exists and has exactly this value."""
 
     key: str
     value: bytes
@@ -59,7 +59,7 @@ class HasRevision(Protocol):
 
 
 def guard(key: str, known: HasRevision | None) -> Guard:
-    """Return a guard that a key is unchanged since `known` was read. None means that it did not exist."""
+    """Return a compare-and-swap guard that `key` is unchanged since `known` was read, or still absent if None."""
     return Absent(key) if known is None else Unchanged(key, known.revision)
 
 
@@ -112,10 +112,7 @@ class WatchEvent(LocalValue):
 
 
 class WatchBatch(LocalValue):
-    """Changes of one or more revisions in their order, complete up to `position`.
-
-    If `changes` is empty, the batch only reports the position.
-    """
+    """A batch of watch events in revision order, complete up to `position`. An empty one only reports progress."""
 
     position: Position
     changes: tuple[WatchEvent, ...]

@@ -32,7 +32,7 @@ from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 
 MAX_CHECK_WAIT_S: Final = 1.5
-"""The maximum wait before a periodic check if the daemon takes no steps, for example during startup."""
+"""The maximum delay of a periodic check while the daemon's main loop is not iterating, as at startup."""
 
 
 def key_prefix(cluster_id: str) -> str:
@@ -97,11 +97,11 @@ class NodeContext:
     # ---------------------------------------------------------------- cluster state
 
     def nodes(self) -> tuple[NodeSpec, ...]:
-        """Return the specs of all nodes. Fall back to the saved ones until the store has been read."""
+        """Return the specs of all nodes, from the cache or, before the first read of etcd, from disk."""
         return tuple(known.record for known in self.view.nodes.values()) or self.saved_cluster.nodes
 
     def own_spec(self) -> NodeSpec:
-        """Return this node's spec. Fall back to the saved one until the store has been read."""
+        """Return this node's spec, from the cache or, before the first read of etcd, from disk."""
         return next(spec for spec in (*self.nodes(), *self.saved_cluster.nodes) if spec.node == self.node)
 
     def member_url_of(self, node: int) -> str:
@@ -119,12 +119,12 @@ class NodeContext:
 
     @property
     def quorum_spec(self) -> QuorumSpec:
-        """The quorum configuration, or the saved one until the store has been read."""
+        """The quorum configuration, from the cache or, before the first read of etcd, from disk."""
         return self.view.quorum_spec if self.cache_updated_at else self.saved_cluster.quorum
 
     @property
     def known_epoch(self) -> int:
-        """An epoch on the newest timeline that this node knows. Available before the store has been read."""
+        """The highest coordinator epoch in the cache or saved on disk. It identifies the latest forced quorum."""
         return max(self.view.authority.epoch, self.saved_cluster.epoch)
 
     def non_heartbeat_networks(self) -> tuple[str, ...]:
@@ -150,7 +150,7 @@ class NodeContext:
         return boot_time_s() - (self.cache_updated_at or self._began)
 
     def heard(self) -> tuple[Heard, ...]:
-        """Return what the sentinel last heard from each other node."""
+        """Return the heartbeat status of each peer, as the sentinel last reported it."""
         return self.report.heard if self.report is not None else ()
 
     def hears(self, node: int) -> bool:
@@ -182,7 +182,7 @@ class NodeContext:
             self._send(message)
 
     def wake_waiting_tasks(self) -> None:
-        """Wake every task that waits for the daemon's next step."""
+        """Wake the tasks that wait for the next iteration of the daemon's main loop."""
         if self._defer_until is not None and not self._are_leases_at_risk():
             self._defer_until = None
         self._steps += 1
@@ -190,14 +190,14 @@ class NodeContext:
         self._stepped = asyncio.Event()
 
     async def stepped(self) -> None:
-        """Wait until the daemon has finished its next step."""
+        """Wait until the daemon's main loop has finished its next iteration."""
         await self._stepped.wait()
 
     async def defer_to_leases(self, unless: Callable[[], object] = bool) -> None:
-        """Wait while leases or a takeover need the store. Call this before non-urgent work.
+        """Delay non-urgent work while a lease is at risk or a failover is under way, to keep load off etcd.
 
-        All waits for one risk time out after twice the takeover bound, because a node can stay unreachable until an
-        operator acts. `unless` returns a true value once the work has become urgent.
+        All waits during one such period share a deadline of twice the maximum takeover time, because a node can stay
+        unreachable until an operator acts. The wait also ends when `unless` returns a true value.
         """
         if not self._are_leases_at_risk():
             return
@@ -215,10 +215,10 @@ class NodeContext:
         return any(known.record.suspicion is not None for known in self.view.authority.up().values())
 
     async def wait_for_next_check(self, interval_s: float) -> None:
-        """Wait before a task's next periodic check: at least `interval_s`, and until the daemon takes a step.
+        """Sleep until a periodic task is due: at least `interval_s`, and until the daemon's main loop has run.
 
-        The daemon takes a step on every change, and otherwise about once a second. So a task checks soon after a
-        change. On an idle node, all tasks wake together, which saves CPU time.
+        The main loop runs on every change, and otherwise about once a second. So a task checks soon after a change, and
+        on an idle node all tasks wake together, which saves CPU time.
         """
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         assert task is not None

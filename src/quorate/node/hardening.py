@@ -55,13 +55,13 @@ class ProblemLog:
         self._logged: dict[str, str] = {}
 
     def report(self, what: str, problem: OSError) -> None:
-        """Log a problem of `what`, unless the same problem was already logged."""
+        """Log an error of the operation named `what`, unless it repeats the last one logged for it."""
         if self._logged.get(what) != str(problem):
             log(f"{what}: {problem}", self._process_name)
         self._logged[what] = str(problem)
 
     def clear(self, what: str) -> None:
-        """Mark the problem of `what` as resolved, so that a recurrence is logged again."""
+        """Forget the last error of the operation named `what`, so that a recurrence is logged again."""
         self._logged.pop(what, None)
 
 

@@ -41,23 +41,20 @@ class DaemonLog:
         """The recently logged retries by event and reason, and until when each is suppressed."""
 
     def set_level(self, own: str, of_cluster: int = DEFAULT_LEVEL) -> None:
-        """Set the minimum level to the more verbose of `own` and `of_cluster`.
-
-        `own` is the level in node.toml, or empty. `of_cluster` is the cluster's `log_level`.
-        """
+        """Set the log level to the more verbose of the node's (from node.toml, may be empty) and the cluster's."""
         level = len(LEVELS) - of_cluster
         self._min_level = min(level, LEVELS.index(own)) if own else level
 
     def trace(self, event: str, **fields: object) -> None:
-        """Log something that happens all the time, such as a request."""
+        """Log a high-frequency event, such as a request, at trace level."""
         self._write("trace", event, fields)
 
     def debug(self, event: str, **fields: object) -> None:
-        """Log a detail that helps to find a fault."""
+        """Log an event at debug level."""
         self._write("debug", event, fields)
 
     def info(self, event: str, **fields: object) -> None:
-        """Log a normal event."""
+        """Log an event at info level."""
         self._write("info", event, fields)
 
     def retry(self, event: str, *, detail: str) -> None:
@@ -69,11 +66,11 @@ class DaemonLog:
             self.info(event, detail=detail)
 
     def warning(self, event: str, **fields: object) -> None:
-        """Log an event that needs attention."""
+        """Log an event at warning level."""
         self._write("warning", event, fields)
 
     def error(self, event: str, **fields: object) -> None:
-        """Log an event that must not happen."""
+        """Log an event at error level."""
         self._write("error", event, fields)
 
     def _write(self, level: str, event: str, fields: dict[str, object]) -> None:

@@ -18,10 +18,7 @@ DISK_TIMEOUT_S: Final = 10.0
 
 
 async def limit_log_sizes(directory: Path, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
-    """Shorten every log in `directory` that grows too large, until the task is cancelled.
-
-    `sleep` waits for at least the given number of seconds.
-    """
+    """Periodically truncate the oversized log files in `directory`. Runs until cancelled."""
     disk = DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S)
     previous, size = -1, 0
     while True:
@@ -31,7 +28,7 @@ async def limit_log_sizes(directory: Path, sleep: Callable[[float], Awaitable[No
 
 
 def _shorten_logs(directory: Path) -> int:
-    """Shorten the logs that are too long. Return the size of all logs before that, in bytes."""
+    """Truncate oversized log files. Return the total size of all logs before truncation, in bytes."""
     total = 0
     for path in directory.glob("*.log"):
         with contextlib.suppress(OSError):  # if the disk is full, a later check shortens the log

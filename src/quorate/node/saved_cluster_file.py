@@ -1,4 +1,4 @@
-"""Persist what the daemon must know at its next start, before it can read the store."""
+"""Persist the node list and settings that the daemon needs at startup, before it can read etcd."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from quorate.runtime.threads import in_thread
 
 
 class SavedClusterFile:
-    """Saves the latest nodes, users and settings in a thread: all nodes get a change together, and none may stall."""
+    """Writes the cluster's node list, users and settings to the local disk in the background.
+
+    The write runs in a thread: all nodes receive a change at the same time, and slow disks must not stall them all.
+    """
 
     def __init__(self, file_paths: FilePaths, saved: SavedCluster) -> None:
         self._file_paths = file_paths
@@ -33,7 +36,7 @@ class SavedClusterFile:
         await self._settled.wait()
 
     async def run(self) -> None:
-        """Write each change. Never returns."""
+        """Write the file whenever `update` has queued new content. Never returns."""
         while True:
             self._changed.clear()
             content = self._newest

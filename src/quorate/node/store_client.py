@@ -148,9 +148,9 @@ RESEND_AFTER: Final = (0.25, 0.35)
 
 
 async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:
-    """Execute a transaction, and send it again if no response comes soon. Raises StoreError.
+    """Execute an etcd transaction, and resend it if the response is slow. Raises StoreError.
 
-    A transaction can be lost during a leader election. Only one that writes one of its own guarded keys is resent,
+    A transaction can be lost during a leader election. It is resent only if it writes a key that it also compares,
     because etcd can then apply at most one attempt.
     """
     written = {write.key for write in request.writes}
@@ -183,10 +183,10 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
 async def execute_request(
     store: Store, request: ReadRequest | CommitRequest, timings: Timings, timeout_factor: int = 1
 ) -> Outcome:
-    """Send a request of the daemon to the store, and return its outcome.
+    """Execute an etcd read or transaction, and return `Responded`, `NotExecuted` or `Unknown`.
 
-    If it fails immediately, return after a short pause. `timeout_factor` multiplies a transaction's timeout and the
-    intervals between its attempts.
+    After an immediate failure, sleep briefly to limit the retry rate. `timeout_factor` multiplies a transaction's
+    timeout and the intervals between its attempts.
     """
     sent_at = boot_time_s()  # a renewed lease counts from the time before its request was sent (rule 1)
     try:

@@ -19,7 +19,7 @@ Role = Literal["operator", "administrator"]
 Form = Mapping[str, str]
 _IGNORE_LOCKED: Final = {"ignore_locked": "true"}
 OVERRIDE: Final = "override"
-"""The dialog field that forces an action although something forbids it."""
+"""The name of the form field that forces an action past a safety check."""
 
 
 class Choice(LocalValue):
@@ -32,7 +32,7 @@ class Choice(LocalValue):
 
 
 class Action(LocalValue):
-    """One action on one kind of object."""
+    """An operation on a group, node or resource: its dialog, its API request and its CLI command."""
 
     title: str
     """The button's label, such as `Stop {}`. The object's name replaces `{}`."""
@@ -64,13 +64,13 @@ class Action(LocalValue):
     runs_on_named_node: bool = False
     """True if only the named node can execute the action."""
     override: str = ""
-    """The CLI option that forces the action although something forbids it."""
+    """The CLI option that forces the action past a safety check."""
     override_query: Mapping[str, str] = {}
     """The query parameters that are equivalent to `override`."""
     opposite: str = ""
     """The action that undoes this one."""
     is_in_menus: bool = True
-    """False if a page offers the action only when it can help."""
+    """False if the action is only offered as a suggested fix for a problem."""
     short: str = ""
     """The menu label, if it is not simply the title without the name."""
 
@@ -276,7 +276,7 @@ def action_path(kind: Kind, name: str, verb: str) -> tuple[str, ...]:
 
 
 def command_line(kind: Kind, name: str, verb: str, action: Action, form: Form) -> str:
-    """Return the equivalent CLI command."""
+    """Return the CLI command that is equivalent to running an action with these form values."""
     reason = ("--reason", form["reason"]) if form.get("reason") else ()
     wait = ("--wait",) if action.waits else ()
     override = (action.override,) if form.get(OVERRIDE) else ()
@@ -285,7 +285,7 @@ def command_line(kind: Kind, name: str, verb: str, action: Action, form: Form) -
 
 
 class Consequence(LocalValue):
-    """What would happen to one group."""
+    """The predicted effect of an action on one group."""
 
     group: str
     goes: str

@@ -8,7 +8,7 @@ from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverVie
 
 
 def receivers_page(found: AlertReceiverList) -> Page:
-    """Return a page with one row for each receiver."""
+    """Format the list of alert receivers."""
     if not found.receivers:
         return Page((Section(sentences=("nobody is told about problems",)),))
     rows = tuple((one.name, one.way, target_of(one), *_filters(one)) for one in found.receivers)
@@ -22,12 +22,12 @@ def _filters(receiver: AlertReceiverView) -> tuple[str, str]:
 
 
 def target_of(receiver: AlertReceiverView) -> str:
-    """Return a receiver's target, or a placeholder if it is a secret."""
+    """Return an alert receiver's address or program, or a placeholder if that is a secret."""
     return receiver.target or "(secret)"
 
 
 def receiver_page(found: AlertReceiverView) -> Page:
-    """Return the page of one receiver."""
+    """Format the details of one alert receiver."""
     details = (
         ("receiver", found.name),
         (found.way, target_of(found)),
@@ -39,7 +39,7 @@ def receiver_page(found: AlertReceiverView) -> Page:
 
 
 def alerts_page(found: AlertList) -> Page:
-    """Return a page with one row for each alert."""
+    """Format the list of alerts."""
     if not found.alerts:
         return Page((Section(sentences=("there were no alerts yet",)),))
     rows = tuple(
@@ -56,7 +56,7 @@ def deliveries_text(alert: AlertView) -> str:
 
 
 def alert_test_page(found: AlertTest) -> Page:
-    """Return the result of a test message."""
+    """Format the result of sending a test alert."""
     if found.succeeded:
         return Page((Section(sentences=(f"{found.answered_by} has sent a test message to {found.receiver}",)),))
     return Page((Section(sentences=(f"{found.answered_by} cannot reach {found.receiver}: {found.problem}",)),))

@@ -7,11 +7,14 @@ from quorate.model.text.formatting import readable
 from quorate.schema.objects import DesiredState, NodeView
 
 Badge = tuple[str, str]
-"""An icon's name, and the label that says the same."""
+"""A state as shown to users: the name of an icon, and a text label."""
 
 
 def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_old: bool = False) -> Badge:
-    """Return the badge for a group's state. `at_risk` means that one node failure would take it offline."""
+    """Return the badge for a group's state.
+
+    `at_risk` means that one node failure would take the group offline. `is_old` means that the state may be stale.
+    """
     if is_old and state != "suspended":  # a node knows this state without the store
         return "old", f"was {readable(state)}"
     match state:

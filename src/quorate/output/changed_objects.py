@@ -26,7 +26,6 @@ def _rows(one: ObjectChange) -> tuple[tuple[str, str, str], ...]:
 
 
 def _value(value: object) -> str:
-    """Format a value for display. A missing value becomes a dash."""
     if value is None:
         return "-"
     if isinstance(value, list) and all(isinstance(entry, str) for entry in value):

@@ -16,7 +16,7 @@ MAX_LATEST: Final = 6
 
 
 class ChangeLine(LocalValue):
-    """A one-line entry for a past change."""
+    """A one-line summary of a configuration change or an incident, for lists of recent activity."""
 
     at: str
     what: str
@@ -74,7 +74,6 @@ _VERBS: Final = {
 
 
 def _action_text(record: AuditRecord) -> str:
-    """Describe an audit record's action, such as `moved web`."""
     verb, name = _VERBS.get(record.verb.replace("-", " "), f"{record.verb}:"), record.object_name or record.kind
     if record.kind == "several":  # such as `group/web`
         name = ", ".join(one.replace("/", " ", 1) for one in name.split(", "))
@@ -84,7 +83,7 @@ def _action_text(record: AuditRecord) -> str:
 
 
 def change_line(clock: Clock, change: PastChange) -> ChangeLine:
-    """Format a past change as a one-line entry."""
+    """Format an entry of the configuration history as one line."""
     record = change.record
     what = f"{record.author or 'The cluster'} {_action_text(record)}"
     if record.verb == "join":
@@ -113,7 +112,7 @@ def taken_offline_text(clock: Clock, changes: PastChanges, group: str) -> str:
 
 
 def change_lines(clock: Clock, changes: PastChanges) -> tuple[ChangeLine, ...]:
-    """Format past changes as one-line entries."""
+    """Format the entries of the configuration history as one line each."""
     return tuple(change_line(clock, change) for change in changes.changes)
 
 

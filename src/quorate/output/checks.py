@@ -1,4 +1,4 @@
-"""Formats checks and their results."""
+"""Formats node checks (tests such as a ping to the gateway) and their results."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from quorate.output.times import plain_time
 from quorate.schema.checks import CheckList, CheckView
 
 MAX_NAMES: Final = 5
-"""More nodes with the same result are shown only as a count."""
+"""If more nodes have the same result, only their number is shown."""
 
 
 def checks_table(found: CheckList) -> Table:
-    """Return one row per check and state, with the nodes in that state and the first one's error."""
+    """Return a table of node check results, with one row per check and state, and a sample error."""
     rows = []
     for check in found.checks:
         for state, count in sorted(Counter(one.state for one in check.nodes).items()):
@@ -27,12 +27,12 @@ def checks_table(found: CheckList) -> Table:
 
 
 def checks_page(found: CheckList) -> Page:
-    """Return the page of all checks."""
+    """Format the results of all node checks."""
     return Page((Section(table=checks_table(found)) if found.checks else Section(sentences=("there are no checks",)),))
 
 
 def check_page(found: CheckView) -> Page:
-    """Return the page of one check."""
+    """Format the settings of a node check and its result on each node."""
     details = (
         ("check", found.name),
         *(("target", target) for target in found.targets),

@@ -20,9 +20,9 @@ LATE_S: Final = 3.0
 STALE_S: Final = 10.0
 """The age from which a page warns that its data is stale."""
 START_GRACE_S: Final = 10.0
-"""A group's new owner reports within this time that it is starting the group."""
+"""How long a newly assigned group is shown as starting before its new owner reports that state."""
 MAX_DOTS: Final = 9
-"""With more voters, numbers replace the dots."""
+"""Maximum number of voters that are drawn as dots. More are shown as numbers."""
 
 
 class Indicator(LocalValue):
@@ -66,7 +66,7 @@ class ClusterSummary(LocalValue):
 
     @property
     def freshness(self) -> str:
-        """Describe the age of the page's data, and which node served it."""
+        """Return a label with the age of the cluster data and the node that served it."""
         if self.age_s < LATE_S:
             return f"Live from {self.me.node}"
         return f"As of {self.age_s:.0f} s ago, from {self.me.node}"
@@ -78,7 +78,7 @@ class ClusterSummary(LocalValue):
 
     @property
     def answers(self) -> tuple[Indicator, ...]:
-        """Return the three status indicators, plus one for failed checks."""
+        """Return the status indicators for group availability, failover risk, failed checks and incidents."""
         risks = risk_indicator(self.forecast), checks_indicator(self.status)
         return tuple(
             filter(None, (served_indicator(self.status), *risks, incident_indicator(self.incidents, self.clock)))
@@ -88,24 +88,24 @@ class ClusterSummary(LocalValue):
 def summarize(
     status: ClusterStatus, me: WhoAmI, forecast: Forecast, incidents: IncidentList, clock: Clock
 ) -> ClusterSummary:
-    """Return the summary of the cluster for a page."""
+    """Combine the API responses that every console page needs."""
     shown = replace(status, groups=tuple(for_display(group, clock) for group in status.groups))
     return ClusterSummary(shown, me, forecast, incidents.incidents, clock)
 
 
 def for_display(group: GroupView, clock: Clock) -> GroupView:
-    """Return the group for display. If its new owner has not reported yet, it is shown as starting."""
+    """Return the group with the state `starting` if it was just assigned and its owner has not reported yet."""
     is_new = group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < START_GRACE_S
     return replace(group, state="starting") if is_new else group
 
 
 def is_served(group: GroupView) -> bool:
-    """Return True if a group is online, or its desired state is offline."""
+    """Return True unless the group should be online but is not."""
     return group.desired_state == "offline" or group.state == "online"
 
 
 def is_in_transition(group: GroupView) -> bool:
-    """Return True if the group is starting or stopping, so it should soon be served again."""
+    """Return True if the group is starting or stopping."""
     return group.state in {"starting", "stopping"}
 
 
@@ -115,7 +115,7 @@ def unserved_groups(status: ClusterStatus) -> list[GroupView]:
 
 
 def served_indicator(status: ClusterStatus) -> Indicator:
-    """Return the indicator for whether all groups are served."""
+    """Return the status indicator that shows whether all groups that should be online are online."""
     if not (missing := unserved_groups(status)):
         for group in status.groups:
             if group.replication is not None and group.replication.commits_wait:
@@ -146,7 +146,7 @@ def groups_at_risk(summary: ClusterSummary) -> set[str]:
 
 
 def next_owners(forecast: Forecast) -> dict[str, str]:
-    """Return each group's failover target if its owner were lost."""
+    """Map each group to the node that it would fail over to if its owner failed."""
     return {
         step.group: step.target
         for loss in node_losses(forecast)

@@ -68,7 +68,7 @@ def _connected(members: Mapping[str, DependencyView], about: str) -> dict[str, D
 
 
 def _edges(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator[str]:
-    """Yield a resource's outgoing edges. Multi-line ids keep *and* and *or* nodes distinct from resources."""
+    """Multi-line ids keep the *and* and *or* nodes distinct from resources."""
     resource = needs_all = _quoted(one.resource)
     if len(one.parts) > 1:
         needs_all = _quoted(one.resource, "and")
@@ -85,5 +85,4 @@ def _edges(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator
 
 
 def _quoted(*lines: str) -> str:
-    """Return a quoted DOT string that Graphviz shows as exactly these lines."""
     return '"' + "\\n".join(printable_text(line).translate(_ESCAPES) for line in lines) + '"'

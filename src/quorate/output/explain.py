@@ -11,7 +11,7 @@ from quorate.schema.explanations import GroupExplanation, NodeExplanation, Resou
 
 
 def _page(headline: str, *sections: Section) -> Page:
-    """Return a page that starts with the headline, without empty sections or repeated sentences."""
+    """Empty sections and repeated sentences are dropped."""
     found, told = [Section(sentences=(headline,))], set[str]()
     for section in sections:
         sentences = tuple(one for one in dict.fromkeys(section.sentences) if one not in told)

@@ -1,4 +1,4 @@
-"""Formats previews and forecasts."""
+"""Formats what-if results: the preview of an operation, and the forecast of each possible failure."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.schema.previews import Forecast, LossView, Preview, StepView, Unser
 
 
 def preview_page(found: Preview) -> Page:
-    """Return the page that lists the predicted steps."""
+    """Format the preview of an operation: the predicted stops, starts and moves, and their effects."""
     outcome = "nothing was changed" if found.has_changes else "no change needed"
     head = [f"preview: {found.of}; {outcome}"]
     if not found.keeps_majority:
@@ -71,13 +71,13 @@ def step_sentence(step: StepView) -> str:
 
 
 def unserved_sentence(one: UnservedView) -> str:
-    """Describe a group that will not be online after all predicted steps."""
+    """Return a sentence that names a group that would end up offline, and the reasons."""
     why = f": {'; '.join(one.why)}" if one.why else ""
     return f"group {one.group}{' (not online now either)' if one.before else ''}{why}"
 
 
 def forecast_page(found: Forecast) -> Page:
-    """Return a page with one row for each possible loss, and the reasons why groups have no failover target."""
+    """Format the forecast: a row with the effects of each possible failure, and why groups could not move."""
     rows = tuple(
         (
             loss.kind,
@@ -109,7 +109,6 @@ def forecast_page(found: Forecast) -> Page:
 
 
 def _group_result(step: StepView) -> str:
-    """Describe what will happen to a group, briefly enough for a table cell."""
     match step.what:
         case "hold":
             return f"{step.group} on hold on {step.target}"

@@ -1,4 +1,4 @@
-"""Formats networks, network interfaces and paths."""
+"""Formats networks, network interfaces and the heartbeat quality between nodes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,6 @@ def network_table(networks: tuple[NetworkView, ...], *, with_metric: bool = True
 
 
 def _interfaces(network: NetworkView) -> str:
-    """Return how many interfaces are up, and the node and state of each one that is not."""
     others = [f"{interface.node} {interface.state}" for interface in network.interfaces if interface.state != "up"]
     up = len(network.interfaces) - len(others)
     return ", ".join([f"{up} of {len(network.interfaces)} up", *others])
@@ -79,7 +78,7 @@ def interface_page(interface: InterfaceView) -> Page:
 
 
 def matrix_page(matrix: PathMatrix) -> Page:
-    """Return a page with one table for each network. Each row is a receiving node, and each column a sending node."""
+    """Format the heartbeat matrix of each network. Rows are receiving nodes, columns are sending nodes."""
     sections = []
     for network in dict.fromkeys(path.network for path in matrix.paths):
         paths = {(path.hearer, path.sender): path for path in matrix.paths if path.network == network}

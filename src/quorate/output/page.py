@@ -17,7 +17,7 @@ class Table(LocalValue):
 
 
 class Section(LocalValue):
-    """An optional heading, key-value details, sentences and a table."""
+    """A block of command output: an optional heading, key-value pairs, sentences and a table."""
 
     heading: str = ""
     facts: tuple[tuple[str, str], ...] = ()
@@ -32,5 +32,5 @@ class Page(LocalValue):
 
 
 def truncation_note(shown: int, total: int, noun: str) -> tuple[Section, ...]:
-    """Return a sentence with the total length of a list, if only part of it is shown."""
+    """Return a section such as "10 of 50 groups are shown", or no section if the list is complete."""
     return (Section(sentences=(f"{shown} of {pluralize(total, noun)} are shown",)),) if shown < total else ()

@@ -53,6 +53,6 @@ def lag_text(replica: ReplicaView) -> str:
 
 
 def notes_of(replica: ReplicaView) -> str:
-    """Return the reason for a stall, the progress of a resync, and the settings that need a restart."""
+    """Return the notes on a replica: why it is stalled, its resync progress, and pending restarts."""
     pending = f"needs a restart for {join_names(replica.pending)}" if replica.pending else ""
     return "; ".join(filter(None, (replica.detail, pending)))

@@ -18,11 +18,11 @@ from quorate.schema.resources import NewResource
 
 Answers = Mapping[str, str]
 NODE_PREFIX: Final = "node:"
-"""Name prefix of the fields that hold each node's role for the service."""
+"""Name prefix of the form fields that say whether a node is preferred, allowed or excluded."""
 
 
 class Question(LocalValue):
-    """One question of the wizard. Problems with the property of the same name appear next to it."""
+    """An input field of a service template. Errors in the property of the same name appear next to it."""
 
     name: str
     words: str
@@ -38,7 +38,7 @@ class Question(LocalValue):
 
 
 class Template(LocalValue):
-    """One kind of service. `quorate add` has an option named `key`."""
+    """A template for one kind of highly available service. `quorate add` has an option named `key`."""
 
     key: str
     title: str
@@ -49,7 +49,7 @@ class Template(LocalValue):
 
 
 SERVER: Final = "server"
-"""The name of the resource that does the work. The others are called `address` and `disk`."""
+"""The name of the resource that runs the service's program."""
 _NAME: Final = Question("name", "Name", "of the group")
 _ADDRESS: Final = Question(
     "address",
@@ -132,7 +132,6 @@ _DISK: Final = (
 def _resource(
     answers: Answers, name: str, kind: str, needs: tuple[NewResource, ...], properties: Mapping[str, PropertyValue]
 ) -> NewResource:
-    """Return a resource of the service that depends on the resources `needs`."""
     return NewResource(
         name=name,
         group=answers.get("name", ""),
@@ -149,7 +148,6 @@ def _given(answers: Answers, *names: str) -> dict[str, PropertyValue]:
 
 
 def _address(answers: Answers, needs: tuple[NewResource, ...] = ()) -> tuple[NewResource, ...]:
-    """Return the service's virtual IP resource, or nothing if it has none."""
     address, _, prefix = answers.get("address", "").strip().partition("/")
     bits = int(prefix) if prefix.isascii() and prefix.isdigit() else prefix
     mode = answers.get("way") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
@@ -177,7 +175,6 @@ def _routing_resources(answers: Answers, service: tuple[NewResource, ...]) -> tu
 
 
 def _with_routing(template: Template) -> Template:
-    """Add the questions on how traffic reaches the virtual IP, if the template has one."""
     if all(one.name != "address" for one in template.questions):
         return template
 
@@ -189,7 +186,7 @@ def _with_routing(template: Template) -> Template:
 
 
 def _with_instances(template: Template) -> Template:
-    """Add the option to run the server as a cloned group, if the server is stateless."""
+    """Only stateless servers can run as a cloned group."""
     if template.key not in {"unit", "program", "agent", "container"}:
         return template
 
@@ -225,7 +222,7 @@ def address_group(answers: Answers) -> str:
 
 
 def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict[str, dict[str, PropertyValue]]:
-    """Return the groups of a service, each with its properties except the preferred owners."""
+    """Map the name of each group of a new service to its properties, except for the preferred owners."""
     name = answers.get("name", "")
     if not _is_cloned(answers) or _INSTANCES not in template_of(answers).questions:
         return {name: {}}
@@ -237,7 +234,6 @@ def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict
 
 
 def _disk(answers: Answers) -> tuple[NewResource, ...]:
-    """Return the service's replicated disk, if any, and its file system. Return nothing without a disk."""
     values = _given(answers, "device", "mount_point", "file_system")
     if not answers.get("device") or not answers.get("replicated"):
         return (_resource(answers, "disk", "file_system", (), values),) if answers.get("device") else ()
@@ -250,7 +246,6 @@ def _disk(answers: Answers) -> tuple[NewResource, ...]:
 
 
 def _server(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
-    """Return the disk, virtual IP and server, in start order."""
     first = (*_disk(answers), *_address(answers))
     return (*first, _resource(answers, SERVER, kind, first, properties))
 
@@ -302,7 +297,7 @@ def _parameter_words(answers: Answers) -> list[str]:
 
 
 def validate_answers(template: Template, answers: Answers) -> tuple[Problem, ...]:
-    """Return the problems that the cluster cannot detect: missing and malformed answers."""
+    """Validate the input for a service template. Return the errors for missing and malformed values."""
     missing = [
         error("answer_missing", where=one.name)
         for one in template.questions
@@ -438,12 +433,12 @@ TEMPLATES: Final = tuple(_with_instances(_with_routing(one)) for one in _SERVICE
 
 
 def template_of(answers: Answers) -> Template:
-    """Return the chosen template."""
+    """Return the service template that the form selects, by default the first one."""
     return next((one for one in TEMPLATES if one.key == answers.get("template")), TEMPLATES[0])
 
 
 def resources_of(answers: Answers) -> tuple[NewResource, ...]:
-    """Return the resources of the chosen template. Answers for other templates are ignored."""
+    """Return the resources that the selected service template creates from the form values."""
     template = template_of(answers)
     asked = {one.name for one in template.questions}
     return template.resources(
@@ -452,7 +447,7 @@ def resources_of(answers: Answers) -> tuple[NewResource, ...]:
 
 
 def _possible_owners(answers: Answers) -> tuple[str, ...]:
-    """Return the nodes that may run the service, or nothing if all may."""
+    """An empty result means all nodes."""
     return (
         _nodes(answers)
         if any(key.startswith(NODE_PREFIX) and value == "never" for key, value in answers.items())
@@ -461,7 +456,6 @@ def _possible_owners(answers: Answers) -> tuple[str, ...]:
 
 
 def _nodes(answers: Answers) -> tuple[str, ...]:
-    """Return the nodes that the answers name and do not exclude."""
     return tuple(
         key.removeprefix(NODE_PREFIX)
         for key, value in answers.items()
@@ -478,7 +472,7 @@ def _preferred(answers: Answers) -> tuple[str, ...]:
 
 
 def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[ChangeRequest, ...]:
-    """Return the changes that create a service with these resources."""
+    """Return the API requests that create a service's groups and resources, and optionally start them."""
     groups = [
         NewGroup(name=name, preferred_owners=_preferred(answers), properties=settings)
         for name, settings in group_settings(answers, resources).items()
@@ -493,7 +487,7 @@ def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[Ch
 
 
 def equivalent_command(answers: Answers) -> str:
-    """Return the equivalent CLI command, with a file name in place of each secret."""
+    """Return the CLI command that creates the same service as the wizard. Secrets become file placeholders."""
     name, template = answers.get("name", ""), template_of(answers)
     argv = ["quorate", "add", name] if resources_of(answers) else ["quorate", "group", "create", name]
     if not any(one.option == f"--{template.key}" for one in template.questions) and argv[1] == "add":

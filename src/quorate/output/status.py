@@ -9,12 +9,12 @@ from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreV
 
 
 def is_outdated(status: ClusterStatus) -> bool:
-    """Return True if the responding node's cache has not been updated for a while."""
+    """Return True if the node that served this status has a stale cache of the cluster database."""
     return status.as_of.age_s >= LATE_S
 
 
 def status_headline(status: ClusterStatus) -> str:
-    """Return the cluster's state in one line. A node that cannot reach the store does not claim to know it."""
+    """Summarize the cluster's state in one line. If the data is stale, the line says so and omits counts."""
     errors = sum(one.severity is Severity.ERROR for one in status.problems)
     counts = (("error", errors), ("warning", len(status.problems) - errors))
     problems = join_names([pluralize(number, kind) for kind, number in counts if number] or ["no problems"])
@@ -48,7 +48,6 @@ def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tu
 
 
 def _votes(store: StoreView) -> str:
-    """Return how many voters are up, and how many may fail."""
     up = f"{len(store.voters_up)} of {pluralize(len(store.voters), 'voter')} up"
     spare = len(store.voters_up) - store.majority
     if store.further_losses > max(spare, 0):
@@ -58,7 +57,6 @@ def _votes(store: StoreView) -> str:
 
 
 def _heartbeat_details(heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]) -> tuple[tuple[str, str], ...]:
-    """Return the heartbeat intervals: one line if all nodes are equally near, otherwise one per distance."""
     used = [pace for pace in heartbeat_intervals if pace.pairs] or [heartbeat_intervals[0]]
     return tuple(
         (

@@ -13,7 +13,7 @@ WEEK_DAYS: Final = 7
 
 
 class Clock:
-    """The current time in the cluster's time zone. An unknown zone falls back to this machine's."""
+    """Formats timestamps relative to `now`, in the cluster's time zone or, if unknown, the local one."""
 
     def __init__(self, now: dt.datetime, time_zone: str) -> None:
         import zoneinfo  # most commands show no local time

@@ -37,7 +37,7 @@ def result_of(report: ValidationReport) -> str:
 
 
 def machine_result(machine: ValidatedMachine) -> str:
-    """Return the result of one machine in a few words."""
+    """Return a machine's validation result as text, such as `passed, with warnings`."""
     if not machine.status:
         return "no response"
     if machine.status & ValidationStatus.HAS_FAILURES:

@@ -1,4 +1,4 @@
-"""Converts the API's views into pages."""
+"""Converts API responses (views) into pages, the structure of human-readable output."""
 
 from __future__ import annotations
 
@@ -58,11 +58,11 @@ V = TypeVar("V", bound=Value)
 
 
 class UnsupportedView(TypeError):
-    """Raised if there is no page format for this type of view."""
+    """Raised if a type of API response has no human-readable format."""
 
 
 def page_of(value: Value) -> Page:
-    """Return the page for a view. Raise UnsupportedView if its type has none."""
+    """Format an API response as a page for users. Raise UnsupportedView if its type has no format."""
     if type(value) not in _PAGES:
         raise UnsupportedView(type(value).__name__)
     return _PAGES[type(value)](value)

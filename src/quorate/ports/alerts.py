@@ -15,7 +15,7 @@ MessageState = Literal["began", "ended", "test", "alive"]
 
 
 class AlertMessage(Value, frozen=True, kw_only=True):
-    """The payload that a receiver gets. Webhooks and commands get it as JSON."""
+    """An alert notification, as sent by email, or as JSON to a webhook or command."""
 
     id: str
     """Messages about the same alert have the same id."""
@@ -36,5 +36,5 @@ class AlertSender(Protocol):
     """Delivers alert messages to receivers."""
 
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-        """Send a message. Return why that failed, or "". The call takes at most 30 seconds."""
+        """Send an alert, within 30 seconds. Return an error message, or "" on success."""
         ...

@@ -17,10 +17,7 @@ from quorate.model.base import LocalValue
 
 
 class AgentResult(LocalValue):
-    """The result of one call of a fence agent.
-
-    `status` is the agent's exit status, or None if there was none. In that case, `detail` is the reason.
-    """
+    """The exit status and output of a fence agent. `status` is None if it could not run or was killed."""
 
     status: int | None
     detail: str = ""

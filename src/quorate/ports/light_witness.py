@@ -1,4 +1,4 @@
-"""The port for the record of a light witness: one small value with read and compare-and-swap.
+"""The port for a light witness: a two-node tie-breaker record with read and compare-and-swap.
 
 Its adapters are in `adapters.quorum_storage`, and its in-memory fake is in `light_witness_memory`.
 `core.quorum.light_witness` decides which node may write which record.
@@ -13,27 +13,23 @@ from quorate.model.quorum.light_witness import LightRecord
 
 
 class WitnessLost(Exception):
-    """Raised if the light witness does not respond.
+    """Raised if the witness share or object store does not respond.
 
     The request may have been executed, or may be executed later. Read the record to find out.
     """
 
 
 class LightWitness(Protocol):
-    """Gives one node access to the record of a light witness."""
+    """Access to the record, on a share or object store, that decides which of two nodes may run alone."""
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return all reasons why this location cannot be used for a light witness.
-
-        The check leaves no files or objects behind.
-        """
+        """Test the share or object store, leaving nothing behind. Return the problems; none if it is usable."""
         ...
 
     async def read(self) -> LightRecord | None:
-        """Return the record of the light witness, or None if no record was ever written.
+        """Return the witness record, or None if none was ever written. Raises WitnessLost.
 
-        Raises WitnessLost. The record may be stale if the share or object store caches it. If `swap` expects a stale
-        record, it changes nothing.
+        The share or object store may return a stale record from its cache. A `swap` based on it then changes nothing.
         """
         ...
 

@@ -1,15 +1,13 @@
 """The port for the quorum storage, which holds the data of the quorum resource's etcd member (design §3).
 
-At most one node controls the quorum storage. This node writes a record to the storage, the *claim*. The claim has a
-counter, the *beat*, which the node must increment at least once per lease L. A node that cannot do so stops the member
-and releases the storage.
+At most one node controls the storage, and records that in a *claim* on it. The node must increment the claim's renewal
+counter at least once per lease period. A node that cannot do so stops the member and releases the storage.
 
 Another node that wants control polls the claim. If the storage's lock is released when its holder dies, that node may
-claim the storage as soon as the lock is free. Otherwise it must first see the same beat for longer than L.
+take over as soon as the lock is free. Otherwise the counter must first stay unchanged for longer than a lease period.
 
-The claim also contains the member's progress, which distinguishes the newest copy of the storage from an older one,
-such as a restored snapshot. The adapters of this port are in `adapters.quorum_storage`, and its in-memory fake is in
-`quorum_storage_memory`.
+The claim also has the member's Raft position, which reveals outdated storage, such as a restored snapshot. The adapters
+are in `adapters.quorum_storage`, and the in-memory fake is in `quorum_storage_memory`.
 """
 
 from __future__ import annotations
@@ -33,9 +31,9 @@ class Progress(LocalValue, order=True):
 
 
 class Claim(LocalValue):
-    """The record that the controlling node writes to the quorum storage.
+    """The record on the quorum storage that says which node controls it.
 
-    `renewal` is the beat: a number that increases with every renewal of the claim and is never reused.
+    `renewal` is a heartbeat counter, which increases with every renewal.
     """
 
     cluster: str
@@ -47,7 +45,7 @@ class Claim(LocalValue):
 
 
 class ClaimEvidence(LocalValue):
-    """The claim and lock state of the quorum storage, as a node can read them without changing anything."""
+    """A read-only view of which node holds the quorum storage, and whether the storage is locked."""
 
     claim: Claim | None
     """The latest claim on the storage, or None if no node has claimed it yet.
@@ -61,14 +59,11 @@ class ClaimEvidence(LocalValue):
 
 
 class StorageLost(Exception):
-    """Raised if the quorum storage does not respond, or if another node controls it.
-
-    The etcd member whose data are on the storage must stop immediately.
-    """
+    """Raised if the quorum storage does not respond, or another node controls it. Stop its etcd member."""
 
 
 class ClaimRefused(Exception):
-    """Raised if the quorum storage cannot be claimed now. `problem` contains the reason and the remedy."""
+    """Raised if this node cannot take control of the quorum storage now. `problem` has reason and remedy."""
 
     def __init__(self, problem: Problem) -> None:
         super().__init__(problem.what)
@@ -76,7 +71,7 @@ class ClaimRefused(Exception):
 
 
 class Control(Protocol):
-    """A node's control of the quorum storage, from a successful claim until it is released or lost."""
+    """The handle through which a node holds the quorum storage, until it releases or loses it."""
 
     @property
     def data_dir(self) -> str:
@@ -96,51 +91,48 @@ class Control(Protocol):
 
     @property
     def claim(self) -> Claim:
-        """The claim of this node, as it was last written to the storage."""
+        """This node's ownership record, as last written to the quorum storage."""
         ...
 
     async def renew(self, progress: Progress) -> None:
-        """Increment the beat in the claim, to keep control of the storage. Raises StorageLost."""
+        """Increment the heartbeat counter on the quorum storage, to keep control of it. Raises StorageLost."""
         ...
 
     async def has_member(self, name: str) -> bool:
-        """Return True if the data of the etcd member `name` are in the directory `name` below `data_dir`.
+        """Return True if the data directory of the etcd member `name` exists below `data_dir`.
 
-        Return False only if the storage is reachable and still has this node's claim: an unreachable storage has not
-        lost its data. Raises StorageLost.
+        Raises StorageLost if the storage is unreachable or no longer records this node as its holder, so that an outage
+        is not mistaken for data loss.
         """
         ...
 
     async def give_up(self, *, permanently: bool = False) -> None:
-        """Release the storage. Call this even after control was lost.
+        """Release the quorum storage, after its etcd member has exited. Call this even if control was lost.
 
-        The etcd member whose data are on the storage must have exited. If the storage does not respond, the function
-        returns, and the cleanup is finished when it responds again. `permanently` is True if the cluster no longer uses
-        this storage, so that it need not be protected.
+        If the storage does not respond, the cleanup finishes in the background. Set `permanently` if the cluster no
+        longer uses this storage, so that it need not stay reserved.
         """
         ...
 
 
 class QuorumStorage(Protocol):
-    """Gives one node access to a quorum storage."""
+    """A shared disk or directory that holds an etcd member's data, and that one node at a time controls."""
 
     @property
     def lock_ends_with_holder(self) -> bool:
-        """True if the storage's lock is released immediately when the last process that holds it dies.
+        """True if the storage's lock is released as soon as the last process that holds it dies.
 
-        Otherwise a node may claim the storage only when its claim has not changed for a whole lease.
+        Otherwise a node may take over only after the holder's heartbeat counter has been unchanged for a whole lease
+        period.
         """
         ...
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return all reasons why this storage cannot be used as quorum storage.
-
-        The check does not disturb a node that controls the storage.
-        """
+        """Test if the storage is suitable, without disturbing its holder. Return the problems, if any."""
         ...
 
     async def evidence(self) -> ClaimEvidence:
-        """Read the current claim and lock state. Raises StorageLost if the storage does not respond."""
+        """Read which node holds the quorum storage, and whether it is locked. Raises StorageLost."""
         ...
 
     async def claim(

@@ -1,4 +1,4 @@
-"""The port for running a caller's work outside the daemon's interpreter (decision 0301)."""
+"""The port for running expensive API requests in worker processes, outside the daemon (decision 0301)."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ class Worker(Protocol):
     """Runs functions in another process, one at a time."""
 
     async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
-        """Return the result of a module-level function, or raise its error. Raises Refused if a limit is exceeded.
+        """Run a module-level function in the worker process, and return its result or raise its exception.
 
-        A thread pickles the arguments, so they must not change meanwhile. The job can be killed at any moment.
+        Raises Refused at a time or memory limit. A thread pickles the arguments, so they must not change meanwhile. The
+        job can be killed at any moment.
         """
         ...
 
@@ -32,9 +33,8 @@ class Reference(LocalValue):
 
 
 def by_reference(target: T) -> T:
-    """Return a proxy to pass as an argument of a job. The job's method calls on it run in the daemon.
+    """Wrap an argument of a worker job, so that the job gets a proxy whose method calls run in the daemon.
 
-    A thread of the daemon executes these calls. They block, even those of coroutines. A job that repeats a call gets
-    the same result again.
+    These calls block, even those of coroutines. Their results are cached for the duration of the job.
     """
     return cast("T", Reference(target))

@@ -1,4 +1,4 @@
-"""Forward the requests of programs to the daemon, and wait if the daemon is restarting.
+"""Forward API requests from resources' programs to the node's daemon, and wait if the daemon is restarting.
 
 A program must not fail because the daemon restarts. So an unanswered request is resent when the next daemon connects.
 """
@@ -24,7 +24,7 @@ LOCKS: Final = "/v1/locks"
 
 
 class DaemonRequests:
-    """The pending requests from all of a resource host's programs to the daemon.
+    """Forwards API requests from resources' programs to the daemon, and resends them after a daemon restart.
 
     `send` sends a request to the newest daemon, and does nothing if none is connected.
     """
@@ -63,9 +63,9 @@ class DaemonRequests:
             del self._waiting[message.request_id]
 
     def release_locks(self, instance: Instance) -> None:
-        """Release all locks of a resource whose programs have exited.
+        """Ask the daemon to release the cluster locks of a resource whose programs have exited.
 
-        The response is not awaited. If no daemon is connected, the next one learns the current locks anyway.
+        The response is not awaited. If no daemon is connected, the next one learns the current locks when it connects.
         """
         request = ProgramRequest(method="DELETE", path=LOCKS)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))

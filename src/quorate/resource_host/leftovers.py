@@ -1,7 +1,7 @@
-"""Find and stop what OCF agents have left running on this node (decision 0208).
+"""Find and stop OCF resources that were left running on this node (decision 0208).
 
 The daemon requests that with `Search`, for resources that should not be running here. After a resource host dies, its
-successor does it on its own, and reports these resources as stopping. So their groups cannot start elsewhere meanwhile.
+successor does it unprompted, and reports these resources as stopping, so their groups cannot start elsewhere meanwhile.
 """
 
 from __future__ import annotations
@@ -25,11 +25,14 @@ MAX_CONCURRENT_STOPS: Final = 16
 """The maximum number of agents that stop concurrently after the lease has expired."""
 
 RunAgent = Callable[[channel.Open, AgentAction], Awaitable[str]]
-"""Runs an action of an agent, and returns what it finds of the resource. Can raise anything."""
+"""Runs an OCF agent action. Returns a description of the resource if it is active, else "". May raise anything."""
 
 
 class Leftovers:
-    """Finds and stops the leftovers of agents for one resource host. `report` sends a message to the daemon."""
+    """Finds and stops OCF resources that were left running, as after a crash.
+
+    `report` sends a message to the daemon.
+    """
 
     def __init__(
         self,
@@ -43,10 +46,13 @@ class Leftovers:
         self._run_agent = run_agent
         self._report = report
         self.stopping: dict[str, channel.State] = {}
-        """The state of each resource that a dead host has left, until it has stopped."""
+        """The state of each resource that a crashed resource host left running, until it has stopped."""
 
     async def search(self, command: channel.Search) -> channel.ControlAnswer:
-        """Return what is left of a resource after the search. Stop it only if it has a start marker."""
+        """Probe an OCF resource, and return what is still active.
+
+        Stop it if allowed and the cluster started it here.
+        """
         marker = await in_thread(self._markers.read, command.resource_id)
         spec = marker.spec if marker is not None else command.spec
         try:
@@ -68,9 +74,10 @@ class Leftovers:
         self._markers.delete(resource_id)
 
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
-        """Stop the agents of these resources: groups concurrently, each group in this order. Return the failures.
+        """Stop these OCF resources after the node's lease has expired. Return a message for each failure.
 
-        The start markers are kept, because the sentinel may die before it has the result.
+        Groups stop concurrently, and each group's resources in the given order. The start markers are kept, because the
+        sentinel may die before it has the result.
         """
         failures, groups, semaphore = (
             list[str](),
@@ -98,7 +105,7 @@ class Leftovers:
         return failures
 
     def stop_after_crash(self, marker: StartMarker) -> asyncio.Task[None]:
-        """Start stopping a resource that a dead host has left. The task finishes when the resource has stopped."""
+        """Start a task that stops a resource left running by a crashed resource host, retrying until it succeeds."""
         self._report_state(marker, channel.ReportedState.STOPPING, "ending: its resource host has exited")
         return start_task(self._stop_with_retry(marker), f"stop {marker.spec.resource_id}")
 

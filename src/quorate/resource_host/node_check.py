@@ -39,12 +39,9 @@ from quorate.sdk.memory import (
 
 MAX_CHECKS: Final = 20
 MAX_TEXT_LENGTH: Final = 300
-"""The maximum length of a check's text, in characters."""
 
 
 class _ReadOnlyUnits(MemoryUnits):
-    """Shows the systemd units of this node, but cannot start or stop them."""
-
     def __init__(self, world: World, units: HostedUnits) -> None:
         super().__init__(world)
         self._units = units
@@ -63,8 +60,6 @@ class _ReadOnlyUnits(MemoryUnits):
 
 
 class _ReadOnlyMounts(MemoryMounts):
-    """Finds the disks of this node, but cannot mount or unmount them."""
-
     @override
     async def find(self, name: str) -> str:
         return await find_source(name)
@@ -109,7 +104,10 @@ def _limited(check: NodeCheck) -> NodeCheck:
 
 
 def main() -> None:
-    """Handle one request. Discard the type's own output, and exit without waiting for threads that it has left."""
+    """Read a preflight request from stdin, run the resource type's checks, and print the result.
+
+    The type's output is discarded, and the process exits without waiting for its threads.
+    """
     with contextlib.suppress(OSError):  # make this process the OOM killer's first choice
         Path("/proc/self/oom_score_adj").write_text("1000")
     request = decode(sys.stdin.buffer.read(), PreflightRequest, "question")

@@ -12,15 +12,18 @@ from typing import Final
 
 MIN_GAP_S: Final = 1.0
 MISSED_RENEWALS: Final = 3
-"""A gap between two renewals is an outage if it is this many times the usual gap, and at least `MIN_GAP_S`."""
+"""A gap between lease renewals is a network outage if it exceeds this many usual gaps, and `MIN_GAP_S`."""
 SAMPLES: Final = 9
-"""The usual gap is the median of this many gaps."""
+"""The usual gap between lease renewals is the median of this many recent ones."""
 RECOVERY_S: Final = 5.0
-"""The time allowed for an election, a new iSCSI session, or recording that a primary runs alone."""
+"""Extra seconds after a network outage for an election, a new iSCSI session, or a primary to drop its standbys."""
 
 
 class OutageDetector:
-    """Tracks until when failed checks are expected on this node. Times are seconds since boot."""
+    """Detects brief network outages from gaps between lease renewals, so that they do not fail health checks.
+
+    Times are seconds since boot.
+    """
 
     def __init__(self) -> None:
         self._gaps_s = deque([math.inf] * SAMPLES, SAMPLES)

@@ -1,4 +1,4 @@
-"""Handle the requests of programs: in the resource host if it can, and otherwise by forwarding to the daemon."""
+"""Handle the HTTP requests that resources' programs send to the cluster, locally or by forwarding to the daemon."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ FORWARDED_PREFIXES: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/
 
 
 class ProgramApi:
-    """Handles the requests of one resource's programs. `forward` passes a request on to the daemon."""
+    """Handles the HTTP requests that one resource's programs send. `forward` passes a request on to the daemon."""
 
     def __init__(
         self,

@@ -74,7 +74,7 @@ MIN_IMPORT_TIMEOUT_S: Final = 30.0
 
 
 class Runner:
-    """Runs one resource host: passes commands to the instances, and sends their reports."""
+    """The main object of a resource host process: dispatches the daemon's commands to resources, and sends reports."""
 
     def __init__(self, settings: HostSettings) -> None:
         """Start the process helper, which launches programs. Raises OSError or BadLeasePage."""
@@ -93,9 +93,7 @@ class Runner:
         self._reading = defaultdict[str, asyncio.Lock](asyncio.Lock)
         self._opening: dict[str, asyncio.Task[None]] = {}
         self._waiting: dict[str, channel.Online] = {}
-        """The `Online` commands that are waiting for their resource's `open` to return.
-
-        They will be executed, so an inventory must include their resources."""
+        """The `Online` commands that wait for their resource's `open` to return. `inventory` must include them."""
         self._highest_tokens: dict[str, int] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._stopping = asyncio.Event()
@@ -156,7 +154,7 @@ class Runner:
                 self._type_limits.close()
 
     async def stop_agents(self) -> list[str]:
-        """Only stop the agents that the settings name (decision 0270). Return the failures."""
+        """Stop the OCF resources given with `--stop`, and return a message for each failure (decision 0270)."""
         self._watchdog_thread.start()
         try:
             return await self._leftovers.stop_without_lease(self._settings.stop)
@@ -183,9 +181,6 @@ class Runner:
             release=RELEASE,
         )
 
-    # The interface for instances (instance.ResourceHost)
-    # --------------------------------------------------------------------------
-
     def report(self, state: channel.State | channel.ReplicaReport) -> None:
         """Send the state of a resource to every connected daemon."""
         self._server.broadcast(state)
@@ -208,17 +203,17 @@ class Runner:
             self.log(resource_id, "warning", message)
 
     async def register_side_effects(self, instance: Instance) -> None:
-        """Notify the sentinel that the resource may change its node in ways that only its type can undo."""
+        """Register with the sentinel that the resource may make changes that only its resource type can undo."""
         if instance.kind.manifest.changes_more:
             await self._handles.register(instance.resource_id, OtherHandle(instance.resource_id))
 
     async def release_side_effects(self, instance: Instance) -> None:
-        """Notify the sentinel that the type has undone all of the resource's changes."""
+        """Notify the sentinel that the resource type has undone all of the resource's changes to this node."""
         if instance.kind.manifest.changes_more:
             await self._handles.release(instance.resource_id, OtherHandle(instance.resource_id))
 
     def facilities(self, instance: Instance) -> Facilities:
-        """Create the facilities with which a resource type starts programs, adds addresses and so on."""
+        """Create the APIs with which a resource type starts programs, adds virtual IPs, mounts disks and so on."""
         resource_id = instance.resource_id
         lease_is_valid = self._watchdog_thread.lease_is_valid
         api = ProgramApi(instance, lease_is_valid, self._requests.request)
@@ -268,7 +263,7 @@ class Runner:
         return Facilities(processes, addresses, units, mounts, reservations, HostedValues(send_request), authority)
 
     def handle_resume(self) -> None:
-        """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
+        """After a freeze, terminate the resources that the sentinel has killed, so they are not reported as failed."""
         if self._lease is not None and (total_s := paused_s()) != self._paused_s:
             self._paused_s = total_s
             self._on_lease_expired(frozenset(self._instances) - self._lease.kept_resources())
@@ -278,12 +273,9 @@ class Runner:
         self._requests.release_locks(instance)
 
     async def force_cleanup(self, resource_id: str) -> None:
-        """Forcibly remove everything that a resource holds, bypassing its type. Raises OSError."""
+        """Forcibly remove a resource's processes, units, mounts and virtual IPs, bypassing its type. Raises OSError."""
         for end in self._cleanups[resource_id]:
             await end()
-
-    # Commands
-    # ----------------------------------------------------------------------------------------------------------
 
     def _command(self, command: channel.Command, connection: Connection) -> None:
         self.handle_resume()
@@ -331,12 +323,11 @@ class Runner:
         self._block_commands(command.resource_id, start_task(answer(), f"search {command.resource_id}"))
 
     def _block_commands(self, resource_id: str, task: asyncio.Task[None]) -> None:
-        """Make all further commands for a resource wait until a task has finished."""
         self._opening[resource_id] = task
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
 
     async def _run_agent(self, spec: channel.Open, action: AgentAction) -> str:
-        """Run an agent action in a separate instance, whose properties can differ from the resource's current ones."""
+        """Run an OCF agent action in a temporary `Instance`, because `spec` may not be the current one."""
         kind = await in_thread(find_type, spec.type_name)
         properties = complete_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_search=True)
@@ -375,10 +366,7 @@ class Runner:
             self._spawn(instance.close(deleted=command.deleted))
 
     def _change_state(self, command: channel.Online | channel.Offline | channel.Terminate) -> None:
-        """Execute a command that starts or stops a resource. Reject it if a newer one has already arrived.
-
-        If the resource is still being opened, the command waits.
-        """
+        """Execute a start or stop command once the resource is open. Reject it if its fencing token is stale."""
         resource_id = command.resource_id
         opening = self._opening.get(resource_id)
         if opening is not None:
@@ -473,12 +461,11 @@ class Runner:
         self._open(command, is_read=True)
 
     def _can_replace(self, previous: Instance, command: channel.Open) -> bool:
-        """Return True if a resource is offline and alone in this host, and only the code of its type has changed."""
+        """Return True if the resource is offline in a dedicated resource host, so its type's code can be reloaded."""
         is_offline = previous.resource.phase is phases.Phase.OFFLINE
         return self._type_limits is not None and is_offline and previous.spec.type_name == command.type_name
 
     def _has_new_code(self, instance: Instance) -> bool:
-        """Return True if the type's code has changed, and the resource can switch to the new code."""
         if not self._can_replace(instance, instance.spec):
             return False
         try:

@@ -32,14 +32,14 @@ _NOTHING: Final = SecretMask()
 
 
 class SecretRegistry:
-    """The secrets of the resources of one resource host."""
+    """Tracks the secret values of a resource host's resources, and masks them in logs and reports."""
 
     def __init__(self) -> None:
         self._values: dict[str, dict[str, list[Sequence[str]]]] = {}
         self._masks: dict[str, SecretMask] = {}
 
     def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
-        """Mask these parts of a secret property from now on."""
+        """Register the strings `parts` of a resource's secret property, so that they are masked in its output."""
         properties = self._values.setdefault(stored_id(resource_id), {})
         previous = properties.get(name, [])
         if parts not in previous:
@@ -54,7 +54,7 @@ class SecretRegistry:
         self._masks.pop(stored_id(resource_id), None)
 
     def mask_of(self, resource_id: str) -> SecretMask:
-        """Return the mask for one resource's messages. A clone instance shares the mask of its stored resource id."""
+        """Return the filter that masks one resource's secrets. All instances of a cloned resource share it."""
         return self._masks.get(stored_id(resource_id), _NOTHING)
 
     def mask_all(self, text: str) -> str:
@@ -85,7 +85,7 @@ class SecretRegistry:
                 assert_never(unreachable)
 
     def mask_response(self, resource_id: str, response: channel.ControlAnswer) -> channel.ControlAnswer:
-        """Return a resource's response with secrets masked in its problem, and in its body if that is a string."""
+        """Mask a resource's secrets in the error text and string body of a control operation's response."""
         hide = self.mask_of(resource_id).mask
         body = hide(response.body) if isinstance(response.body, str) else response.body
         return replace(response, body=body, problem=self._mask_and_truncate(resource_id, response.problem))

@@ -138,7 +138,6 @@ class Server:
 
 
 def _inode(path: Path) -> int:
-    """Return the inode of this path, or 0 if it does not exist."""
     try:
         return path.stat().st_ino
     except FileNotFoundError:

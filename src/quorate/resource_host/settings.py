@@ -1,4 +1,4 @@
-"""Defines the options of a resource host."""
+"""The command-line options of a resource host."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.model.base import LocalValue
 
 
 class HostSettings(LocalValue, kw_only=True):
-    """The command-line options of a resource host. None stands for `-`: the host runs without that part."""
+    """The command-line options of a resource host. An optional path is None if a test has disabled it with `-`."""
 
     name: str
     socket: Path
@@ -22,4 +22,4 @@ class HostSettings(LocalValue, kw_only=True):
     """The directory with the persistent state of this node's replicas."""
     start_notes: Path
     stop: tuple[str, ...] = ()
-    """Resource ids. If there are any, the host only stops their agents, and accepts no commands."""
+    """The IDs of OCF resources to stop. If any are given, the process stops them and exits without serving commands."""

@@ -17,7 +17,7 @@ from quorate.runtime.overriding import override
 Result = TypeVar("Result")
 
 MAX_UNMASKED_LENGTH: Final = 100_000
-"""The maximum length of a text that the host keeps. `SecretRegistry` truncates it further after masking it."""
+"""The maximum length of a text from a resource type. It is truncated further after its secrets are masked."""
 
 
 class WrappedBaseException(Exception):
@@ -32,10 +32,10 @@ class WrappedBaseException(Exception):
 
 
 async def call_type(call: Callable[[], Awaitable[Result]]) -> Result:
-    """Call a method of a resource type. Raise only exceptions that the resource host handles.
+    """Call a method of a resource type, wrapping SystemExit and similar exceptions in WrappedBaseException.
 
-    CancelledError is propagated only if the resource host canceled the call. A type can also raise it by mistake, for
-    example by awaiting a task that it has canceled itself.
+    CancelledError propagates only if the resource host canceled the call. A type can also raise it by mistake, for
+    example by awaiting a task that it has canceled.
     """
     try:
         return await call()
@@ -70,7 +70,7 @@ class RateLimiter:
         self._used = 0
 
     def allow(self) -> bool:
-        """Count one report, and return True if it is within the limit."""
+        """Count one event, and return True if it is within the rate limit."""
         now_s = boot_time_s()
         if now_s >= self._period_began_s + self._period_s:
             self._period_began_s, self._used = now_s, 0
@@ -79,5 +79,5 @@ class RateLimiter:
 
     @property
     def is_last(self) -> bool:
-        """True if the last report used up this period's limit."""
+        """True if the last event has used up the current window's quota."""
         return self._used == self._reports

@@ -39,9 +39,9 @@ class TypeLimits:
     """Limits and cleans up the processes that one resource type's code spawns directly."""
 
     def __init__(self, record: Path) -> None:
-        """Apply the limits to this process.
+        """Apply the memory and process limits to this process.
 
-        `record` is the file that names the cgroup for the next host of this name.
+        The cgroup's path is written to the file `record`, so that the next resource host can clean it up.
         """
         self._cgroup: Path | None = None
         self._record = record
@@ -73,7 +73,7 @@ class TypeLimits:
         return _kill_processes(self._cgroup) if was_active and not active and self._cgroup is not None else 0
 
     def close(self) -> None:
-        """Kill the processes and remove the cgroup, because this host is exiting."""
+        """Kill the processes that the resource type has spawned, and remove their cgroup, on resource host exit."""
         if self._cgroup is not None:
             with contextlib.suppress(OSError):
                 _kill_processes(self._cgroup)

@@ -70,7 +70,8 @@ class WatchdogThread:
         self._on_resumed = on_resumed
         self._suspended_s = 0.0
         self._started_under: dict[str, int] = {}
-        """The resources to terminate when the lease expires, each with the incarnation under which it was started."""
+        """The resources to terminate on lease expiry, each with the node's incarnation (membership period) at its
+        start."""
         self.periodic_calls: list[Callable[[float, float], None]] = []
         """Callbacks that the watchdog thread runs at each check, with the current time and the remaining lease time.
 
@@ -96,7 +97,7 @@ class WatchdogThread:
         self._thread.join()
 
     def lease_is_valid(self) -> bool:
-        """Return True if resources may come online now, and may start programs or add addresses."""
+        """Return True if the node's lease is valid, so that resources may start programs and add virtual IPs."""
         while self._lease is not None:
             now_s, lease = boot_time_s(), self._lease.read()
             if not lease.lease_until_s <= now_s < lease.lease_until_s + lease.freezing_s:
@@ -130,7 +131,10 @@ class WatchdogThread:
                 self._woken.clear()
 
     def check_lease(self, now_s: float) -> float:
-        """Check the lease, and return how many seconds the thread may sleep until the next check."""
+        """Have resources terminated if the node's lease has expired. Return the seconds until the next check.
+
+        Exits the process if they do not stop in time.
+        """
         if self._lease is None:
             return MAX_SLEEP_S
         lease = self._lease.read()
@@ -189,7 +193,6 @@ class WatchdogThread:
             self._stops = True  # the loop is closed, because the host is exiting
 
     def _deadlock(self, hanging_call: RunningCall, now_s: float) -> None:
-        """Report which call hangs, then exit the resource host."""
         lasted_s = round(now_s - hanging_call.since_s, 3)
         named = {"resource_id": hanging_call.resource_id, "call": hanging_call.call, "lasted_s": lasted_s}
 

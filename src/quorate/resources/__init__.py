@@ -59,7 +59,7 @@ FAMILIES: Final = {
     "ocf:": "quorate.resources.ocf.agent:agent_type",
     AGENT_TYPES: "quorate.resources.ocf.replica:replicated_agent_type",
 }
-"""The import path of a type factory, by type name prefix. A factory raises ValueError."""
+"""The import path of the function that creates the resource types with each name prefix. These raise ValueError."""
 
 CUSTOM_TYPE_LOADER: Final = "quorate.resources.loading.custom_types:load_type"
 """The import path of the function that loads custom types. It raises ValueError."""
@@ -70,13 +70,13 @@ class UnknownType(Exception):
 
 
 def built_in_name(type_name: str) -> str:
-    """Return the name of a built-in type, also for its WSFC name (`IP Address`). Return "" for any other type."""
+    """Return the canonical name of a built-in resource type (`ip_address` for `IP Address`), or "" for others."""
     name = _WSFC_NAMES.get(type_name.casefold(), type_name)
     return name if name in BUILT_IN else ""
 
 
 def find_type(type_name: str) -> type[ResourceType]:
-    """Return the class of a type, given its name, its WSFC name or `module:Class`. Raise UnknownType.
+    """Return the class of a resource type, given its name, an alias or `module:Class`. Raise UnknownType.
 
     This also imports the code of custom types, so only resource hosts and the CLI may call it for them
     (`custom_types`).
@@ -92,7 +92,7 @@ def find_type(type_name: str) -> type[ResourceType]:
 
 
 def find_manifest(type_name: str) -> Manifest:
-    """Return the manifest of a type. Raise UnknownType.
+    """Return the manifest (properties and capabilities) of a resource type. Raise UnknownType.
 
     The manifest of a custom type is read in a subprocess, which can take seconds.
     """
@@ -107,17 +107,16 @@ def find_manifest(type_name: str) -> Manifest:
 
 
 def is_agent(type_name: str) -> bool:
-    """Return True for the type of an OCF agent. `find_type` runs the agent if its file is new or has changed."""
+    """Return True if the resource type wraps an OCF agent. Loading such a type may execute the agent."""
     return type_name.startswith(("ocf:", AGENT_TYPES))
 
 
 def needs_subprocess(type_name: str) -> bool:
-    """Return True if `find_manifest` may have to run a subprocess for this type."""
+    """Return True if reading the manifest of this resource type may start a subprocess."""
     return is_agent(type_name) or not (built_in_name(type_name) or _family(type_name))
 
 
 def _family(type_name: str) -> str:
-    """Return the import path of the factory for a name such as `systemd:nginx`, or "" if there is none."""
     return next((path for beginning, path in FAMILIES.items() if type_name.startswith(beginning)), "")
 
 

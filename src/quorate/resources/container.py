@@ -31,13 +31,11 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 
 CALL_TIMEOUT_MS: Final = 60_000
 IMAGE_TIMEOUT_MS: Final = 600_000
-"""The timeout for loading or pulling an image."""
 RESERVED_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
 )
 """Options of `podman run` that this type sets itself, or that would restart the container or run it elsewhere."""
 _ID: Final = re.compile(r"[0-9a-f]{64}")
-"""The line in which Podman prints the id of a container."""
 
 MANIFEST: Final = Manifest(
     name="container",
@@ -168,7 +166,6 @@ class Container(SandboxedService):
         await self.is_alive()  # the command may have exited immediately
 
     async def _ensure_image(self, settings: Settings) -> None:
-        """Load or pull the image if this node does not have it. Raise CannotComeOnlineHere."""
         has_image = ("image", "exists", settings.image)
         if (await self._podman(*has_image)).exit_code == 0:
             return

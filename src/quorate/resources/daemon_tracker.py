@@ -21,23 +21,24 @@ from quorate.sdk.resource_type import ResourceFailed
 
 TOOLS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
 INITIAL_SCANS: Final = 3
-"""The number of initial checks that record the daemons. A wrapper can exec the real program after the start returns."""
+"""How many health checks after a start record the service's processes. One is not enough, because a wrapper can exec
+the real program after the start has returned."""
 OVERLAP_S: Final = 5.0
-"""How long before the previous daemon's exit its replacement can have started."""
+"""How long before a daemon exits a similar process may have started and still be taken for its restart."""
 
 
 class DaemonTracker:
-    """Tracks the users, executables and command lines of the daemons in one sandbox."""
+    """Records the daemons in a resource's sandbox, to recognize one that is restarted outside of it."""
 
     def __init__(self) -> None:
         self.outside = ""
-        """A description of the daemon that replaced them outside the sandbox, or ""."""
+        """The name and PID of a daemon that was restarted outside the sandbox, or ""."""
         self._known = set[tuple[tuple[int, str], tuple[str, ...]]]()
         self._scans = 0
         self._exited_s: float | None = None
 
     def record_exit(self) -> None:
-        """Record that the sandbox has become empty."""
+        """Record the time at which the last process in the resource's sandbox exited."""
         if self._known and self._exited_s is None:
             self._exited_s = boot_time_s()
 

@@ -20,7 +20,10 @@ TAKE_OVER: Final = PropertyDefinition(
 
 
 async def require_no_server(key: ServerKey) -> None:
-    """Raise MissingForNow if a server is using the data. The daemon may stop it shortly (decision 0298)."""
+    """Raise MissingForNow if a database server outside the cluster's control uses the data directory.
+
+    The error is temporary because the Quorate daemon may stop that server shortly (decision 0298).
+    """
     try:
         found = await DiskExecutor(f"the disk of {key.place}", SEARCH_TIMEOUT_S).run(lambda: find_server(key))
     except DiskNotResponding as problem:
@@ -32,7 +35,7 @@ async def require_no_server(key: ServerKey) -> None:
 
 
 def no_data_error(directory: str) -> CannotComeOnlineHere:
-    """Return the error for a resource with `take_over` if no node has data."""
+    """Return the error for a resource that should adopt existing data (`take_over`) that no node has."""
     return CannotComeOnlineHere(
         f"take_over is true, but no node has a database in {directory}; mount its disk, or correct data_folder"
     )

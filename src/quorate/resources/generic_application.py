@@ -182,7 +182,7 @@ class GenericApplication(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return a description of the process in the PID file, if it runs the same program."""
+        """Describe a running instance of the program that the PID file names, or return "" if there is none."""
         found = await self._find()
         if found is None:
             return ""
@@ -258,7 +258,6 @@ class GenericApplication(ResourceType):
         self._program = None
 
     async def _wait_while_running(self, program: RunningProgram, work: Coroutine[object, object, None]) -> None:
-        """Wait until `work` completes or the program exits, whichever comes first."""
         await first_of(work, program.wait())
 
     @override

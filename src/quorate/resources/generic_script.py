@@ -85,7 +85,7 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class GenericScript(SandboxedService):
-    """A resource that consists of one service with its script."""
+    """A resource that starts, stops and monitors one service through its init script."""
 
     manifest: ClassVar[Manifest] = MANIFEST
     sees_machine = True
@@ -142,7 +142,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if `status` reports that the service is running. Raise ResourceFailed if it does not."""
+        """Return True if the script's `status` succeeds, and False if not started. Else raise ResourceFailed."""
         if self._sandbox is None:
             return False
         try:
@@ -156,7 +156,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes. If the daemon was restarted outside the sandbox, call `stop` first: nothing else can."""
+        """Kill all processes. A daemon restarted outside the sandbox is first stopped through the script."""
         if self._sandbox is not None and self._daemons.outside:
             self._daemons.outside = ""
             with contextlib.suppress(FacilityError):  # the next start calls `stop`, too
@@ -181,6 +181,5 @@ class GenericScript(SandboxedService):
 
 
 def _failure(action: str, result: CallEnd) -> str:
-    """Describe a failed call, including the last line of its output."""
     last = result.output.strip().rpartition("\n")[2]
     return f"the script {result.words} when it was called with {action}" + (f": {last}" if last else "")

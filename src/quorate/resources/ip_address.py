@@ -1,11 +1,11 @@
 """The resource type IP Address: a virtual IP that moves with its group (behaviours 04 §9.3).
 
-`online` protects, probes, adds and announces the address, in this order. The address guard covers the address before it
-is on the interface, so it never responds without a lease.
+`online` first puts the address under the address guard, an nftables filter that blocks it whenever the node has no
+lease. Then it probes for a duplicate, adds the address to the interface and announces it.
 
-`prepare` starts an early probe while the cluster still waits for proof about the previous owner. If nothing responded
-and the result is recent, `online` reuses it, which shortens the failover. If a machine responded, it may have been the
-previous owner, so `online` probes again.
+`prepare` starts an early probe while the cluster still waits for evidence that the previous owner has stopped. If
+nothing responded and the result is recent, `online` reuses it, which shortens the failover. If a machine responded, it
+may have been the previous owner, so `online` probes again.
 
 A routed address is on the loopback interface, and is neither probed nor announced (decision 0256).
 """
@@ -134,7 +134,7 @@ class Settings(msgspec.Struct, frozen=True):
 
     @property
     def probe_enabled(self) -> bool:
-        """Return True if the address is probed for duplicates. Some clouds would respond for every address."""
+        """Return True if duplicate address detection is on. Never if routed: some clouds answer every probe."""
         return self.way == "arp" and self.probe_limit_ms > 0
 
     def prefix_bits(self) -> int:
@@ -196,7 +196,7 @@ class IpAddress(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return a description if the address is already on the interface, left over or added by hand."""
+        """Describe the virtual IP if it is on the interface but this resource did not add it. Else return ""."""
         try:
             address = self._find_interface(self.read_settings(Settings))
         except ResourceProblem:
@@ -206,11 +206,11 @@ class IpAddress(ResourceType):
 
     @override
     async def end_found(self) -> None:
-        """Do nothing: `online` takes over the address that `probe` found, without a gap."""
+        """Do nothing: a virtual IP that is already on the interface is adopted by `online` without downtime."""
 
     @override
     async def online(self) -> None:
-        """Protect, probe, add and announce the address."""
+        """Tie the virtual IP to the node's lease, probe for a duplicate, add it and announce it to neighbors."""
         settings = self.read_settings(Settings)
         await self.terminate()
         address = self._find_interface(settings)
@@ -300,12 +300,10 @@ class IpAddress(ResourceType):
         return found
 
     async def _probe(self, address: ServiceAddress, timeout_ms: int) -> tuple[str | None, float]:
-        """Return the MAC address of the machine that has the address, and the time of the result."""
         owner = await self.context.addresses.probe(address, timeout_ms)
         return owner, asyncio.get_running_loop().time()
 
     async def _owner(self, address: ServiceAddress, settings: Settings) -> str | None:
-        """Return the MAC address of another machine that has the address now, or None if none is known."""
         if not settings.probe_enabled:
             self._unverified = False
             return None
@@ -330,7 +328,6 @@ class IpAddress(ResourceType):
         return (await self._probe(address, settings.probe_limit_ms))[0]
 
     async def _verify(self, address: ServiceAddress, timeout_ms: int) -> None:
-        """Probe again while this node uses the address, and report a failure if another machine responds."""
         owner, _ = await self._probe(address, timeout_ms)
         if owner is not None and self._address == address:
             self.context.report_failure("general", f"{address.address} is also in use on this network by {owner}")

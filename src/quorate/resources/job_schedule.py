@@ -44,7 +44,8 @@ class NextRun(LocalValue):
     begin_s: float
     cause: RunCause
     local_time: str = ""
-    """As in `JobRun`."""
+    """The scheduled local time as text, which prevents a second run when DST ends. "" if the hour field starts with
+    `*`."""
 
 
 def schedule_problem(schedule: str, time_zone: str) -> str:
@@ -72,7 +73,7 @@ def read_zone(name: str) -> tzinfo:
 
 
 def history_cutoff_s(history: JobRuns) -> float:
-    """Return the wall-clock time up to which no run may start, because the run history no longer covers it."""
+    """Return the Unix time at which a job's run history begins. Earlier runs may have run, so they are skipped."""
     return max(history.since_s, min(run.due_s for run in history.runs) if len(history.runs) >= MAX_RUNS else 0.0)
 
 
@@ -119,5 +120,4 @@ def _expand_macro(schedule: str) -> str:
 
 
 def _times(schedule: str, zone: tzinfo, from_s: float, *, reverse: bool = False) -> Iterator[float]:
-    """Yield the scheduled times after the wall-clock time `from_s`, or, with `reverse`, those before it."""
     return (found.timestamp() for found in CronSim(schedule, datetime.fromtimestamp(from_s, zone), reverse=reverse))

@@ -1,4 +1,4 @@
-"""Wait for a long-running step of a start or stop, and report progress meanwhile."""
+"""Report progress during a slow start or stop, so that the cluster does not consider it hung."""
 
 from __future__ import annotations
 
@@ -11,14 +11,17 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context
 
 PROGRESS_INTERVAL_S: Final = 5.0
-"""The interval between progress reports, far below any sensible pending timeout."""
+"""The interval between progress reports. It is far below the time after which a start or stop counts as hung."""
 
 T = TypeVar("T")
 _STEPS: Final = itertools.count(1)
 
 
 def report_waiting(context: Context, detail: str) -> None:
-    """Report progress that counts even if `detail` is unchanged. The caller must enforce its own timeout."""
+    """Tell the cluster that a start or stop is still making progress, even if `detail` is unchanged.
+
+    Each call restarts the resource's pending timeout, so the caller must enforce a timeout itself.
+    """
     context.report_progress(detail, next(_STEPS))
 
 
@@ -29,7 +32,7 @@ async def with_timeout(timeout_s: float, step: Coroutine[Any, Any, T]) -> T:
 
 
 async def wait_with_progress(context: Context, detail: str, step: Coroutine[Any, Any, T]) -> T:
-    """Await `step` and return its result. Report `detail` periodically, so that the pending timeout does not expire."""
+    """Await `step` and return its result, reporting progress so that the start or stop does not time out."""
     task = start_task(step, "long step", raises=Exception)
     try:
         while not (await asyncio.wait({task}, timeout=PROGRESS_INTERVAL_S))[0]:

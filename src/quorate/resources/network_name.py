@@ -40,7 +40,6 @@ CALL_TIMEOUT_MS: Final = 20_000
 
 SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=UPDATE_TIMEOUT_S)
 PROGRAM_MISSING: Final = 127
-"""The shell's exit code for "command not found"."""
 
 _property: Final = partial(PropertyDefinition, takes_effect=TakesEffect.AT_ONCE)
 
@@ -153,7 +152,6 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 def _record_of(address: str) -> str:
-    """Return the type and the data of the DNS record for an address."""
     return f"{'A' if ipaddress.ip_address(address).version == 4 else 'AAAA'} {address}"
 
 
@@ -169,17 +167,17 @@ class NetworkName(ResourceType):
 
     @override
     async def online(self) -> None:
-        """Start updating the record in the background."""
+        """Start updating the DNS record in the background."""
         await self._publish(self._desired_settings())
 
     @override
     async def offline(self) -> None:
-        """Cancel any running update, and leave the record in place."""
+        """Cancel any running DNS update. The DNS record is not deleted."""
         await self.terminate()
 
     @override
     async def terminate(self) -> None:
-        """Cancel any running update, and leave the record in place."""
+        """Cancel any running DNS update. The DNS record is not deleted."""
         if self._updates is not None:
             self._updates.cancel()
             await asyncio.wait({self._updates})
@@ -188,21 +186,21 @@ class NetworkName(ResourceType):
 
     @override
     async def deleted(self) -> None:
-        """Delete the record, unless it has another address by now."""
+        """Delete the DNS record of a deleted resource, unless the name now resolves to another address."""
         await self._delete(self.read_settings(Settings))
 
     @override
     async def is_alive(self) -> bool:
-        """Return True while the resource is online. DNS failures are reported as embedded failures instead.
+        """Return True while the resource is online. A failed DNS update is only reported, and restarts nothing.
 
-        If the properties have changed, or another of the addresses is online, start publishing the change.
+        Also start a DNS update if the properties have changed, or if this node now has another of the configured
+        addresses.
         """
         if self._updates is not None and (wanted := self._desired_settings()) != self._published:
             await self._publish(wanted)
         return self._updates is not None
 
     def _desired_settings(self) -> Settings:
-        """Return the settings, with `address` set to the one that the name should resolve to on this node."""
         settings = self.read_settings(Settings)
         every = [settings.address, *settings.other_addresses]
         # An address can be missing briefly. The name must not switch to another subnet meanwhile.
@@ -212,7 +210,6 @@ class NetworkName(ResourceType):
         return replace(settings, address=chosen, other_addresses=[one for one in every if one != chosen])
 
     async def _publish(self, settings: Settings) -> None:
-        """Start updating the record in the background."""
         previous = self._published if self._published is not None and self._published.name != settings.name else None
         await self.terminate()
         self._published = settings

@@ -44,7 +44,7 @@ MANIFEST: Final = Manifest(
 
 
 class ProbePort(SandboxedService):
-    """A resource that consists of one listening program."""
+    """A resource that keeps a TCP port open on the group's owner, for a load balancer's health probes."""
 
     manifest: ClassVar[Manifest] = MANIFEST
 
@@ -58,7 +58,7 @@ class ProbePort(SandboxedService):
 
     @override
     async def online(self) -> None:
-        """Start the program, and return when it listens."""
+        """Start the process that serves the probe port, and return when it listens."""
         await self.terminate()
         await self._ports().require_free()
         await self._open_sandbox()
@@ -74,10 +74,10 @@ class ProbePort(SandboxedService):
 
     @override
     async def offline(self) -> None:
-        """Kill the program, which closes the port."""
+        """Kill the process that serves the probe port, which closes the port."""
         await self.terminate()
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the program runs."""
+        """Return True if the process that serves the probe port is running."""
         return self._sandbox is not None and self._sandbox.running

@@ -26,7 +26,7 @@ def listen(port: int) -> socket.socket:
 
 
 def serve(listener: socket.socket) -> None:
-    """Respond to probes forever. The client closes the connection, because closing it first can cause a TCP reset."""
+    """Respond to health probes forever. Clients must close first, because a server-side close can send an RST."""
     selector, has_responded = selectors.DefaultSelector(), dict[socket.socket, bool]()
 
     def close(connection: socket.socket) -> None:

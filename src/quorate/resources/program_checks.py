@@ -11,7 +11,7 @@ from quorate.model.resources.node_check import NodeCheck
 
 
 def check_program(name: str, program: str, user: str, directory: str = "/") -> tuple[NodeCheck, ...]:
-    """Return the checks for a program and for the user that runs it.
+    """Check that this node has an executable program and the user that runs it. Return both results.
 
     `name` is the property that names the program. `directory` is the program's working directory.
     """

@@ -15,7 +15,7 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
 
 class SandboxedService(ResourceType):
-    """A resource whose processes are all in one sandbox."""
+    """The base class of resources whose processes all run in one sandbox, so that they can be killed together."""
 
     sees_machine: ClassVar[bool] = False
     """True if the programs must see the host's processes, and write PID files that are valid on the host."""

@@ -38,7 +38,6 @@ MAX_SLEEP_S: Final = 30.0
 MAX_CLOCK_BEHIND_S: Final = 300.0
 """If the clock is this far behind the start of the run history, the job reports why it does not run."""
 RETRY_S: Final = 2.0
-"""The delay before a request to the cluster database is retried."""
 
 MANIFEST: Final = Manifest(
     name="scheduled_job",
@@ -124,7 +123,7 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class ScheduledJob(ResourceType):
-    """A resource that consists of the runs of one program."""
+    """A resource that runs one program on a cron schedule."""
 
     manifest: ClassVar[Manifest] = MANIFEST
     _scheduler: asyncio.Task[None] | None = None
@@ -177,7 +176,6 @@ class ScheduledJob(ResourceType):
         return self._scheduler is not None and not self._scheduler.done()
 
     async def _run_scheduler(self, settings: Settings) -> None:
-        """Start each run at its time, until the resource stops."""
         history, was_behind = await self._read(settings), False
         while not self._stopping:
             now_s, cutoff_s = _now_s(), history_cutoff_s(history)
@@ -202,7 +200,6 @@ class ScheduledJob(ResourceType):
             history = await self._run(settings, history, found)
 
     async def _run(self, settings: Settings, history: JobRuns, due: NextRun) -> JobRuns:
-        """Record a run, execute it, and record its result. Return the updated history."""
         run = JobRun(
             due_s=due.due_s, local_time=due.local_time, cause=due.cause, node=self.context.node, began_s=_now_s()
         )
@@ -272,5 +269,4 @@ def _clock_behind_message(cutoff_s: float) -> str:
 
 
 def _now_s() -> float:
-    """Return the wall-clock time, because schedules are times of day."""
     return datetime.now(UTC).timestamp()

@@ -28,11 +28,11 @@ _SHARES: Final = "shares port"
 
 
 class ServerPorts:
-    """The listen addresses of one run of a server.
+    """Checks that a server's ports are free before it starts, and that its processes listen on them afterwards.
 
-    An address is required if the node has it, or could bind it at the start. With `dual_stack`, the server accepts IPv4
-    clients on its IPv6 wildcard socket. With `one_per_name`, it binds only one IPv4 address per host name. It need not
-    listen on the `optional` hosts.
+    The server must listen on each address of `hosts` that the node has, or could bind at the start, except the
+    `optional` ones. With `dual_stack`, it accepts IPv4 clients on its IPv6 wildcard socket. With `one_per_name`, it
+    binds only one IPv4 address per host name.
     """
 
     def __init__(
@@ -61,7 +61,7 @@ class ServerPorts:
             raise CannotComeOnlineHere(f"{taken}; stop and disable that program, or set another port{advice}")
 
     async def fault(self, sandbox: Sandbox) -> str:
-        """Report an address on which no process of the sandbox listens, or return ""."""
+        """Describe an address that the sandboxed server does not listen on exclusively, or return "" if none."""
         # The kernel's list can miss a socket while other programs open theirs, so a fault must be seen twice.
         return await in_thread(lambda: self._fault(sandbox) and self._fault(sandbox))
 
@@ -77,7 +77,6 @@ class ServerPorts:
             pause_s = min(pause_s + MIN_POLL_INTERVAL_S, MAX_POLL_INTERVAL_S)
 
     def _addresses(self) -> dict[str, list[str]]:
-        """Resolve each host to its addresses (cached)."""
         if self._resolved is None:
             found = dict[str, list[str]]()
             for host in self._hosts:
@@ -117,7 +116,6 @@ class ServerPorts:
         return wanted in own or wanted.version in wildcards or (self._dual_stack and 6 in wildcards)
 
     def _listeners(self, sandbox: Sandbox, port: int) -> tuple[set[Address], set[Address]]:
-        """Return the addresses on which the sandbox listens, and those of other programs."""
         found = listeners(port)
         for pid in filter(sandbox.contains, process_ids() if found.keys() - self._own else ()):
             self._own |= found.keys() & open_files(pid)

@@ -1,6 +1,6 @@
 """Find the processes that use a resource's data, regardless of who started them (decision 0298).
 
-The daemon imports this module too. All functions block.
+The Quorate daemon imports this module too. All functions block.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from quorate.model.resources.unmanaged import MACHINE_TYPE
 from quorate.runtime.clock import boot_time_s
 
 REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
-"""The file that identifies the data if our Redis function was deleted. It is moved and deleted with the data."""
+"""The file that identifies a Redis dataset if the Redis function with that id was deleted. It is kept with the data."""
 LIBVIRT_DIRECTORY: Final = Path("/run/libvirt/qemu")
 """The directory with the PID file and status XML of each virtual machine. Only root can write there."""
 MIGRATION_MARKER_URI: Final = "https://quorate.invalid/moved"
@@ -35,7 +35,7 @@ _REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
 
 
 class ServerKey(Value, frozen=True):
-    """Identifies the server of a resource. `place` is a data directory, a libvirt domain or a container name."""
+    """Identifies a resource's server process. `place` is its data directory, libvirt domain or container name."""
 
     type: str
     place: str
@@ -48,7 +48,7 @@ class ServerKey(Value, frozen=True):
 
     @staticmethod
     def of(kind: str, resource_id: str, properties: Mapping[str, PropertyValue]) -> ServerKey:
-        """Return the key for a resource with one of the types in `FINDERS`."""
+        """Build the search criteria for the server of a PostgreSQL, Redis, container or VM resource."""
         if kind == MACHINE_TYPE:
             return ServerKey(kind, str(properties["domain"]))
         if kind == "container":
@@ -63,7 +63,7 @@ class FoundServer(LocalValue, kw_only=True):
     title: str
     stop_signal: signal.Signals = signal.SIGTERM
     data: str | None = None
-    """The identity of a database, or "" if it has none. None for all other servers."""
+    """The dataset id of a database, or "" if it has none. None for containers and virtual machines."""
     is_standby: bool = False
     custom_stop_command: str = ""
 
@@ -93,7 +93,7 @@ def user_ids(names: Collection[str]) -> set[int]:
 
 
 def find_server(key: ServerKey) -> FoundServer | None:
-    """Search the processes of the key's users for its server. Return None if it is not running."""
+    """Find the running database server, container or VM that matches `key`. Return None if there is none."""
     users = user_ids(key.users)
     candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
     return FINDERS[key.type](key, [one for one in candidates if one.user in users])
@@ -102,7 +102,6 @@ def find_server(key: ServerKey) -> FoundServer | None:
 def _working_in(
     directory: str, is_server: Callable[[str], object], candidates: Sequence[Process]
 ) -> tuple[Process, ...]:
-    """Return the processes of a server whose working directory is `directory`, the main process first."""
     found = {}
     for process in candidates:
         with contextlib.suppress(OSError):  # the process has exited, or there are no data
@@ -158,7 +157,7 @@ def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | N
 
 
 def qemu_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | None:
-    """Return the QEMU process of a domain. The PID file goes stale if libvirt is not running, so it is only a hint."""
+    """Return the QEMU process of a libvirt domain, or None. The PID file may be stale, so it is verified."""
     file = directory / f"{domain}.pid"
     try:
         process, written_s = read_process(int(file.read_text())), file.stat().st_mtime
@@ -174,7 +173,7 @@ def qemu_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | 
 
 
 def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> FoundServer | None:
-    """Return a running virtual machine, unless it is the paused target of a live migration by the cluster."""
+    """Return the running VM of a libvirt domain, or None. Ignore the paused target of a cluster live migration."""
     if (process := qemu_process(domain, directory)) is None or process.is_dying:
         return None
     status = _read_head(directory, f"{domain}.xml", 1 << 22).decode(errors="replace")

@@ -56,7 +56,7 @@ def port_property(default: int, words: str = "TCP port of the server") -> Proper
 
 
 def limit_properties(what: str) -> tuple[PropertyDefinition, ...]:
-    """Return the properties that limit the privileges, processes and memory of `what`, such as `program`."""
+    """Return the properties that limit privileges, process count and memory. `what` is the noun in their help."""
     return (
         PropertyDefinition(
             name="allow_new_privileges",

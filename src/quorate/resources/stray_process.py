@@ -33,12 +33,13 @@ OWN_MODULES: Final = "quorate."
 def find_stray(
     pid_file: str, content: bytes, arguments: Sequence[str], working_directory: str, user: str
 ) -> OutsideProcess | None:
-    """Return the process that the PID file names, if it runs this command line.
+    """Return the process that a PID file names, if its command line is `arguments`.
 
-    Return None if it definitely runs another program. `content` is the content of the PID file. An unprivileged user
-    can write any PID there, so only a process of `user` is returned. If `user` is root, a process of any user
-    qualifies, because a root program can switch users. Raise CannotComeOnlineHere if the process may be the same
-    program, started differently.
+    Return None if it definitely runs another program. Raise CannotComeOnlineHere if it may be the same program, started
+    differently.
+
+    `content` is the content of the PID file. An unprivileged user can write any PID there, so only a process of `user`
+    is returned. If `user` is root, a process of any user qualifies, because a root program can switch users.
     """
     try:
         pid = int(content.split()[0])
@@ -117,9 +118,9 @@ def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str
 def _may_run(pid: int, argv: list[str], program: str) -> bool:
     """Return True if the process may be the same program with other arguments or a changed title.
 
-    Quorate's own processes do not count, and neither do processes in containers. A program that a resource host started
-    has its own PID namespace, and writes its small PID from there into the PID file. Outside that namespace, such PIDs
-    often belong to Quorate or to containers.
+    Quorate's processes and those in containers are excluded. A program that a resource host started has a separate PID
+    namespace, and writes its small PID from there into the PID file. Outside that namespace, such PIDs often belong to
+    Quorate or to containers.
     """
     if any(OWN_MODULES in word for word in argv) or not _in_host_namespace(pid):
         return False
@@ -127,7 +128,6 @@ def _may_run(pid: int, argv: list[str], program: str) -> bool:
 
 
 def _in_host_namespace(pid: int) -> bool:
-    """Return True if the process is in our PID namespace, or if that is unknown."""
     try:
         return Path(f"/proc/{pid}/ns/pid").readlink() == Path("/proc/self/ns/pid").readlink()
     except OSError:

@@ -32,7 +32,7 @@ _OTHER_KINDS: Final = {
 
 
 class SystemdUnit(ResourceType):
-    """A resource that is one systemd unit. Each unit has its own subclass, because each unit is a type of its own."""
+    """The base class of resources that run one systemd unit. One subclass is generated for each unit."""
 
     unit: ClassVar[str]
 
@@ -51,7 +51,7 @@ class SystemdUnit(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return the name of the unit if it was started outside the cluster."""
+        """Return the unit's name if it is already running, although the cluster has not started it. Else return ""."""
         return f"systemd unit {self.unit}" if await self.context.units.running(self.unit) else ""
 
     @override
@@ -89,7 +89,7 @@ class SystemdUnit(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes of the unit. If it needs its stop commands (ExecStop), stop it instead."""
+        """Kill all processes of the unit. If the unit needs its ExecStop commands to clean up, stop it instead."""
         await wait_with_progress(self.context, f"waiting for {self.unit} to stop", self.context.units.kill(self.unit))
 
     @override

@@ -4,8 +4,9 @@ libvirt is a daemon, so its VMs are outside any sandbox. A VM is therefore creat
 sentinel knows its process, and can kill it when the lease expires.
 
 **Live migration.** If the group moves, `offline` migrates the running VM to the next node, where it stays paused until
-`online` resumes it. So it never runs on two nodes. The migrated VM is marked with the assignment number. If the group
-was on another node in the meantime, the VM's memory is older than its disks. It is then killed and booted afresh.
+`online` resumes it. So it never runs on two nodes. The migrated VM is marked with the fencing token, which increases
+with each change of owner. If the group was on another node in the meantime, the VM's memory is older than its disks. It
+is then killed and booted afresh.
 """
 
 from __future__ import annotations
@@ -121,9 +122,9 @@ class VirtualMachine(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return the state of the VM if it is already running here, or was paused outside the cluster.
+        """Describe the VM if it already runs here, or was paused outside the cluster. Otherwise return "".
 
-        A paused VM with a migration marker was moved here by the cluster, so `online` handles it.
+        A paused VM that the cluster has live-migrated here is not reported, because `online` resumes it.
         """
         domain = self.read_settings(Settings).domain
         state = await self._state(domain)
@@ -138,7 +139,7 @@ class VirtualMachine(ResourceType):
 
     @override
     async def end_found(self) -> None:
-        """Shut the running virtual machine down."""
+        """Shut down a running VM that the cluster did not start."""
         await self.adopt()
         await self._shut_down(self.read_settings(Settings))
 
@@ -168,7 +169,6 @@ class VirtualMachine(ResourceType):
         await self._virsh_checked("resume", domain)
 
     async def _wait_until_gone(self, domain: str) -> None:
-        """Wait until libvirt has noticed that the VM's process was killed. Raise ResourceFailed."""
         try:
             async with asyncio.timeout(CALL_TIMEOUT_MS / 1000):
                 while await self._state(domain):  # this process gets no libvirt events
@@ -219,7 +219,6 @@ class VirtualMachine(ResourceType):
         return True
 
     async def _shut_down(self, settings: Settings) -> None:
-        """Request a guest shutdown, and power the VM off after the grace period."""
         self._stopping = True
         assert self._process is not None
         try:
@@ -263,7 +262,6 @@ class VirtualMachine(ResourceType):
         return True
 
     async def _state(self, domain: str) -> str:
-        """Return a VM's state as libvirt reports it, or "" if it is off."""
         end = await self._virsh("domstate", "--reason", domain)
         if end.exit_code == 0:
             return "" if end.output.startswith("shut off") else " ".join(end.output.split())
@@ -272,12 +270,10 @@ class VirtualMachine(ResourceType):
         return ""
 
     async def _read_marker(self, domain: str) -> str:
-        """Return the migration marker of a VM that the cluster has moved, or ""."""
         end = await self._virsh("metadata", domain, *MARKER_OPTIONS)
         return end.output if end.exit_code == 0 else ""
 
     async def _virsh_checked(self, *args: str, timeout_ms: int = CALL_TIMEOUT_MS) -> None:
-        """Run a virsh command. Raise ResourceFailed if it fails."""
         end = await self._virsh(*args, timeout_ms=timeout_ms)
         if end.exit_code != 0:
             raise ResourceFailed(f"virsh {args[0]}: {end.text}")
@@ -292,7 +288,6 @@ class VirtualMachine(ResourceType):
 
 
 def _name_in(definition: str) -> str:
-    """Return the domain name in a definition, or "" if it cannot be read. libvirt then reports the reason."""
     try:
         return ET.parse(definition).findtext("name", "")  # noqa: S314 - only root can change this file
     except (OSError, ET.ParseError, ValueError, LookupError):
@@ -300,5 +295,4 @@ def _name_in(definition: str) -> str:
 
 
 def _marker(assignment: int) -> str:
-    """Return the migration marker that the previous owner sets under this assignment."""
     return f'<moved assignment="{assignment}"/>'

@@ -34,18 +34,18 @@ _ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dro
 
 @dataclass(frozen=True)
 class ProgramResult:
-    """The result of a subprocess. `status` is negative for a signal, and None if it was killed at a limit."""
+    """The result of a subprocess. `status` is as in `Popen.returncode`, or None after a timeout or excess output."""
 
     status: int | None
     output: bytes
     errors: bytes
     summary: str
-    """A human-readable summary, such as "ended with status 1" or "did not end within 5 s"."""
+    """A human-readable summary, such as "exited with status 1" or "did not exit within 5 s"."""
 
 
 @dataclass(frozen=True)
 class ChildProgram:
-    """A subprocess to run in its own session. Its process group is killed afterwards, and on cancellation."""
+    """A command to run in a new session. Its process group is killed afterwards, and on cancellation."""
 
     argv: Sequence[str]
     _: KW_ONLY
@@ -71,7 +71,7 @@ class ChildProgram:
     """Wait indefinitely for a killed program, because it is unsafe to continue before it is gone."""
 
     async def run(self) -> ProgramResult:
-        """Run the program until it exits or hits a limit. Raises OSError if it cannot start."""
+        """Run the program until it exits, times out or prints too much. Raises OSError if it cannot start."""
         import asyncio
 
         loop, ready = asyncio.get_running_loop(), asyncio.Event()
@@ -215,10 +215,10 @@ async def start_owned(
     descriptors: tuple[int, ...] = (),
     line_bytes: int = 0,
 ) -> Process:
-    """Start a program that runs until `stop_owned` is called or this process exits. Raises OSError.
+    """Start a long-running subprocess that is killed if this process exits. Raises OSError.
 
-    It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has no terminal and is connected through
-    pipes, for lines of at most this length.
+    Stop it with `stop_owned`. It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has no
+    terminal and is connected through pipes, for lines of at most this length.
     """
     import asyncio
 
@@ -231,7 +231,7 @@ async def start_owned(
 
 
 async def stop_owned(process: Process, timeout_s: float) -> None:
-    """Stop a `start_owned` program with SIGTERM, then SIGKILL after `timeout_s` or on cancellation."""
+    """Stop a subprocess with SIGTERM, then with SIGKILL after `timeout_s` or on cancellation."""
     import asyncio
 
     try:

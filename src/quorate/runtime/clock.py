@@ -14,17 +14,17 @@ def boot_time_s() -> float:
 
 
 def set_pause_counter(total_s: Callable[[], float]) -> None:
-    """Register `total_s`, which returns this process's total frozen time, for `running_time_s` to subtract."""
+    """Register the callback that returns how long this process has been frozen, for `running_time_s`."""
     _pauses[:] = [total_s]
 
 
 def paused_s() -> float:
-    """Return how long this process has been frozen, in seconds. Only a resource host is ever frozen."""
+    """Return how long this process has been frozen in total. Only resource hosts are, while the lease is lost."""
     return _pauses[0]() if _pauses else 0.0
 
 
 def running_time_s(clock: Callable[[], float] = boot_time_s) -> float:
-    """Return a clock's time minus the time that this process was frozen. Never compare it with a lease."""
+    """Return a clock's time minus the time that this process was frozen. Never use it for lease deadlines."""
     while True:
         before_s, now_s = paused_s(), clock()
         if paused_s() == before_s:

@@ -30,8 +30,6 @@ KEEPALIVE_S: Final = 4.0
 
 
 class _Reader(io.RawIOBase):
-    """Reads one response from a socket, within the request's timeouts."""
-
     def __init__(self, connection: socket.socket, read_timeout_s: float, deadline_s: float) -> None:
         self._connection, self._read_timeout_s, self._deadline_s = connection, read_timeout_s, deadline_s
 
@@ -87,7 +85,6 @@ class _Response:
         raise ValueError("the response has too many headers")
 
     def _line(self, pattern: str) -> str:
-        """Read a line that must match the regex `pattern`, and return its first group."""
         line = self._file.readline(CHUNK_BYTES).decode("latin-1")
         if (found := re.fullmatch(pattern + r"\r\n", line)) is None:
             raise ValueError("the response is not valid HTTP" if line else "the server has closed the connection")

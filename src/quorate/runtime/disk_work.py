@@ -20,9 +20,10 @@ class DiskNotResponding(Exception):
 
 
 class DiskExecutor:
-    """Runs I/O for one disk in a separate thread. `name` identifies the disk in error messages.
+    """Runs I/O for one disk in a separate thread, with a timeout. `name` identifies the disk in error messages.
 
-    With `is_shared`, an operation waits for the previous one. Otherwise a busy disk counts as unresponsive.
+    With `is_shared`, an operation waits for the previous one. Otherwise it fails at once if the previous one still
+    runs.
     """
 
     def __init__(self, name: str, timeout_s: float, *, is_shared: bool = False) -> None:

@@ -1,4 +1,4 @@
-"""Command lines that start Quorate's own programs.
+"""Command lines that start Quorate's processes.
 
 `python -m` puts the working directory first in `sys.path`, so a user who can write there could make root import a rogue
 module. `-P` prevents that, and `-I` also ignores PYTHONPATH. The Debian package runs every command with `-I`, and their
@@ -22,5 +22,5 @@ def python_module(name: str, *arguments: str) -> tuple[str, ...]:
 
 
 def start_command(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
-    """Return the command that starts the node or another unit: systemctl if packaged, else `without_systemd`."""
+    """Return the command that a user runs to start a unit: systemctl if packaged, or else `without_systemd`."""
     return f"systemctl enable --now {unit}" if sys.flags.isolated else without_systemd

@@ -48,7 +48,7 @@ def _inherited(*patterns: str) -> dict[str, str]:
 
 
 def fixed_environment(account: pwd.struct_passwd | None = None) -> dict[str, str]:
-    """Return the environment of a fence agent, or of an administrator's command that runs as this user."""
+    """Return a minimal environment that inherits nothing, for a fence agent or a command run as `account`."""
     own = {"PATH": LOCAL_PATH, "HOME": account.pw_dir, "USER": account.pw_name} if account is not None else {}
     return {"PATH": SYSTEM_PATH, "LC_ALL": "C.UTF-8", **own}
 
@@ -59,12 +59,12 @@ def tool_environment() -> dict[str, str]:
 
 
 def etcd_environment() -> dict[str, str]:
-    """Return a minimal environment for etcd, which obeys `https_proxy` and all `ETCD_*`, even to disable fsync."""
+    """Return a minimal environment for etcd. Inherited `ETCD_*` or proxy variables could reconfigure it."""
     return tool_environment() | _inherited("ETCD_UNSUPPORTED_ARCH")  # etcd 3.4 needs it on arm64
 
 
 def resource_environment() -> dict[str, str]:
-    """Return the environment to which a resource adds its own variables."""
+    """Return the base environment of a resource's programs: only PATH and LANG."""
     return {"PATH": LOCAL_PATH, "LANG": "C.UTF-8", **_inherited("PATH", "LANG")}
 
 
@@ -74,13 +74,13 @@ def quorate_environment() -> dict[str, str]:
 
 
 def daemon_environment(chosen: proxy.Proxy) -> dict[str, str]:
-    """Return the daemon's environment. Only the object store library reads the standard proxy variables."""
+    """Return the environment of the Quorate daemon, including cloud credentials and the settings for a proxy."""
     standard = chosen.for_programs() or _inherited(*proxy.STANDARD_VARIABLES)
     return _inherited(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.for_quorate() | standard
 
 
 def export_proxy(chosen: proxy.Proxy) -> None:
-    """Export the proxy settings, so that a command without the daemon reaches object stores the same way."""
+    """Put the standard proxy variables into `os.environ`, so that a CLI command can reach object stores."""
     os.environ.update(chosen.for_programs())
 
 

@@ -30,11 +30,11 @@ class Proxy:
 
     @staticmethod
     def from_environment() -> Proxy:
-        """Return the proxy that the sentinel has given to this process."""
+        """Read the proxy settings from the QUORATE_PROXY_* environment variables."""
         return Proxy(os.environ.get(URL_VARIABLE, ""), os.environ.get(BYPASS_VARIABLE, ""))
 
     def for_quorate(self) -> dict[str, str]:
-        """Return the variables that `from_environment` reads."""
+        """Return the QUORATE_PROXY_* environment variables that pass this proxy to a Quorate process."""
         return {URL_VARIABLE: self.url, BYPASS_VARIABLE: self.bypass} if self.url else {}
 
     def for_programs(self) -> dict[str, str]:

@@ -8,11 +8,10 @@ import os
 from typing import Final
 
 MIN_ERROR_STATUS: Final = 400
-"""The lowest HTTP status that counts as a failure."""
 
 
 async def probe_http(url: str, timeout_s: float) -> str:
-    """Send a GET request. Return a message for an error status, else "". Raises if there is no response."""
+    """Send a GET request. Return "" on success, or a message for an HTTP error status. Raises NoResponse."""
     from quorate.runtime.http_clients import HttpClient  # most resource hosts need no HTTP client
     from quorate.runtime.http_requests import HttpRequest
 

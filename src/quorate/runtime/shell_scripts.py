@@ -1,6 +1,6 @@
-"""The one way to run shell code. It is kept in files, so that shellcheck sees it (decision 0309).
+"""Load and run shell scripts. They are kept in files so that shellcheck can check them (decision 0309).
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -23,5 +23,5 @@ def read_script(module_file: str, name: str, /, **constants: str | int) -> Shell
 
 
 def shell_command(script: ShellScript, *arguments: str) -> tuple[str, ...]:
-    """Return the command that runs a script. It contains the code, so its user needs no access to the file."""
+    """Return the argv that runs a script with `sh -c`, so that the target user needs no access to its file."""
     return ("/bin/sh", "-c", script, "sh", *arguments)

@@ -47,7 +47,7 @@ def start_task(
 
 
 def start_supervised(name: str, work: Callable[[], Awaitable[object]]) -> asyncio.Task[None]:
-    """Start a task that is restarted after an error, for a component that has no status to report it in."""
+    """Start a background task that is restarted with backoff after an error. Errors are only logged."""
     return start_task(Supervisor().run(name, work), name)
 
 

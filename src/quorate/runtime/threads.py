@@ -1,9 +1,9 @@
 """Run blocking calls in threads, so that low-priority work never delays important work.
 
-A task belongs to a `Pool`, which limits the threads of its tasks and their child tasks. A task without a pool gets a
-thread immediately, which suits a failover and single-purpose processes.
+A task can have a `Pool`, which limits how many threads it and its child tasks use. A task without one gets a thread
+immediately, which suits a failover and single-purpose processes.
 
-Threads cannot be cancelled. So blocking code polls `stop_if_abandoned`, and keeps its pool slot until it returns. Long
+Threads cannot be cancelled. So blocking code polls `stop_if_abandoned`, and keeps its slot until it returns. Long
 computations for a caller belong in a worker process (`ports.worker`).
 """
 
@@ -28,7 +28,7 @@ class Abandoned(BaseException):
 
 
 class Pool:
-    """Limits concurrent threads to `threads`. Each also needs a slot in the parent pool `parent`."""
+    """Limits how many threads run concurrently. Each thread also needs a slot in `parent`, if that is given."""
 
     def __init__(self, threads: int, *, parent: Pool | None = None) -> None:
         self._slots = asyncio.Semaphore(threads)
@@ -50,7 +50,7 @@ cpu_account: Final = ContextVar[Callable[[float], None] | None]("CPU account", d
 
 @types.coroutine
 def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
-    """Await `work`, and call `charge` with the CPU seconds of each of its steps."""
+    """Await `work`, and call `charge` with the CPU seconds used each time that the coroutine has run."""
     step: Callable[[], object] = partial(work.send, None)
     while True:
         began_s = time.thread_time()
@@ -69,7 +69,7 @@ def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], 
 
 @contextlib.contextmanager
 def use_pool(pool: Pool | None) -> Iterator[None]:
-    """Make the current task, and tasks started in this block, take their threads from `pool`."""
+    """Limit the threads of the current task, and of tasks started in this block, with `pool`."""
     previous = _pool.set(pool)
     try:
         yield
@@ -78,7 +78,7 @@ def use_pool(pool: Pool | None) -> Iterator[None]:
 
 
 async def in_thread(work: Callable[P, T], /, *arguments: P.args, **kwargs: P.kwargs) -> T:
-    """Run `work` in a thread of the current task's pool. Return its result, or raise its exception."""
+    """Run `work` in a thread, within the current task's thread limit. Return its result, or raise its exception."""
     abandoned = threading.Event()
     with contextlib.ExitStack() as slots:
         if (pool := _pool.get()) is not None:
@@ -109,7 +109,7 @@ def stop_if_abandoned() -> None:
 
 
 def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False) -> asyncio.Future[T]:
-    """Run `work` in a new thread, outside all pools. A `daemon` thread does not delay process exit."""
+    """Run `work` in a new thread, ignoring all thread limits. A `daemon` thread does not delay process exit."""
     loop, charge = asyncio.get_running_loop(), cpu_account.get()
     done: asyncio.Future[T] = loop.create_future()
     done.add_done_callback(lambda _: done.cancelled() or done.exception())  # avoid "exception was never retrieved"

@@ -13,7 +13,7 @@ class TlsSocket(ssl.SSLSocket):
 
     @override
     def getpeername(self) -> object:
-        """Return the address of the server. Python calls this method before it begins with TLS."""
+        """Return the peer address, or close the socket if it was reset. `ssl` calls this before the handshake."""
         try:
             return super().getpeername()
         except OSError as problem:

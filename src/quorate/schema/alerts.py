@@ -10,7 +10,7 @@ from quorate.schema.objects import AsOf
 
 
 class NewAlertReceiver(Value, frozen=True, kw_only=True):
-    """The request to create an alert receiver. The fields are those of the receiver."""
+    """The request to create an alert receiver: a mail address, a webhook or a program."""
 
     name: str
     way: AlertMode
@@ -41,7 +41,7 @@ class AlertReceiverChange(Value, frozen=True, kw_only=True):
 
 
 class AlertReceiverView(Value, frozen=True, kw_only=True):
-    """The settings of a receiver. It contains the names of secrets, but not their values."""
+    """The settings of an alert receiver. Secrets are listed by name only."""
 
     name: str
     way: AlertMode
@@ -97,7 +97,7 @@ class AlertList(Value, frozen=True, kw_only=True):
 
 
 class AlertTest(Value, frozen=True, kw_only=True):
-    """The result of a test message."""
+    """The result of sending a test alert to a receiver."""
 
     receiver: str
     answered_by: str

@@ -69,7 +69,7 @@ class NewName(Value, frozen=True, kw_only=True):
 
 
 class ChangeRequest(Value, frozen=True, kw_only=True):
-    """One change in a batch, written as the HTTP request that would make it alone."""
+    """One change in a batch, given as the method, path and body of the equivalent single request."""
 
     method: str = "POST"
     """`POST`, `PATCH`, `PUT` or `DELETE`."""
@@ -79,7 +79,7 @@ class ChangeRequest(Value, frozen=True, kw_only=True):
 
 
 class SeveralChanges(Value, frozen=True, kw_only=True):
-    """The request to make several changes atomically. Each change sees the earlier ones."""
+    """The request to apply a batch of changes atomically. Each change sees the effects of the earlier ones."""
 
     changes: tuple[ChangeRequest, ...]
     title: str = ""
@@ -87,10 +87,10 @@ class SeveralChanges(Value, frozen=True, kw_only=True):
 
 
 class PropertyChange(Value, frozen=True, kw_only=True):
-    """The request to set common properties of an object.
+    """The request to set common properties of an object, atomically.
 
-    The caller can use the property names of Quorate or those of WSFC. A property with the value null gets its default.
-    Either all given properties are changed or none.
+    Both the property names of Quorate and those of Windows Server Failover Clustering (WSFC) are accepted. The value
+    null resets a property to its default.
     """
 
     properties: dict[str, PropertyValue] = {}

@@ -1,4 +1,4 @@
-"""API requests and responses for checks, which every node runs."""
+"""API requests and responses for node checks: tests such as a ping, which every node runs periodically."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ShownCheckState = Literal["passed", "failed", "recovering", "unknown"]
 
 
 class CheckSettings(Value, frozen=True, kw_only=True):
-    """The settings of a check."""
+    """The settings of a node check: a test such as a ping, which every node runs periodically."""
 
     targets: tuple[str, ...] = ()
     """What the check probes, such as `ping://192.0.2.1`. One target that succeeds is enough."""
@@ -28,13 +28,13 @@ class CheckSettings(Value, frozen=True, kw_only=True):
 
 
 class NewCheck(CheckSettings, frozen=True, kw_only=True):
-    """The request to create a check."""
+    """The request to create a node check."""
 
     name: str
 
 
 class CheckChange(Value, frozen=True, kw_only=True):
-    """The request to change a check. Settings that are None stay as they are."""
+    """The request to change a node check. Fields that are None stay unchanged."""
 
     targets: tuple[str, ...] | None = None
     user: str | None = None
@@ -57,14 +57,14 @@ class CheckOnNode(Value, frozen=True, kw_only=True):
 
 
 class CheckView(NewCheck, frozen=True, kw_only=True):
-    """A check, the groups that need it, and its result on each node."""
+    """A node check, the groups that need it, and its result on each node."""
 
     groups: tuple[str, ...] = ()
     nodes: tuple[CheckOnNode, ...] = ()
 
 
 class CheckList(Value, frozen=True, kw_only=True):
-    """All checks."""
+    """All node checks."""
 
     as_of: AsOf
     checks: tuple[CheckView, ...]

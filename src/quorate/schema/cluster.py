@@ -36,7 +36,7 @@ class ClusterCertificateView(Value, frozen=True, kw_only=True):
 
 
 class KeysResponse(Value, frozen=True, kw_only=True):
-    """The response to a machine that requests the shared keys.
+    """The response to a machine that requests the cluster's shared keys: the keys, or its eviction record.
 
     The machine is identified by its public key.
     """

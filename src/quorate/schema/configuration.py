@@ -85,9 +85,9 @@ class AlertReceiverEntry(Value, frozen=True, kw_only=True):
 
 
 class Configuration(Value, frozen=True, kw_only=True):
-    """Everything that a configuration file can contain, by the names of the objects.
+    """The content of a configuration file, with objects keyed by name.
 
-    Settings of the cluster, of nodes and of networks that are not in the file stay as they are.
+    Settings of the cluster, of nodes and of networks that are not in the file stay unchanged.
     """
 
     managed_by: str = ""

@@ -14,7 +14,7 @@ class DependencyRequest(Value, frozen=True, kw_only=True):
 
 
 class DependencyResponse(Value, frozen=True, kw_only=True):
-    """Whether a dependency of `resource` on the resource `on` could be added now, and what prevents it."""
+    """Whether `resource` could be made to depend on the resource `on`, and if not, the reasons."""
 
     resource: str
     on: str

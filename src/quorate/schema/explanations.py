@@ -44,7 +44,7 @@ class GroupExplanation(Value, frozen=True, kw_only=True):
 
 
 class HostedView(Value, frozen=True, kw_only=True):
-    """A group that the explained node owns."""
+    """A group on the node, in a node's explanation: why it is there, and what happens to it next."""
 
     group: str
     state: GroupState
@@ -54,7 +54,7 @@ class HostedView(Value, frozen=True, kw_only=True):
 
 
 class ElsewhereView(Value, frozen=True, kw_only=True):
-    """A group that the explained node does not own.
+    """A group on another node, in a node's explanation: whether it could run on this node.
 
     `rank` is the node's rank among the possible owners of the group, or 0 if the node cannot own the group. `why` gives
     the reason.

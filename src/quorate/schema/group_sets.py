@@ -6,7 +6,7 @@ from quorate.model.base import Value
 from quorate.model.resources.resource_type import NEVER_MS
 
 ALL_GROUPS = NEVER_MS
-"""The value with which WSFC means "all groups" in a startup count: all 32 bits set."""
+"""The startup count that means "all groups": 0xFFFFFFFF, as in Windows Server Failover Clustering."""
 
 
 class GroupSetRequest(Value, frozen=True, kw_only=True):

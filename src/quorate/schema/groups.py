@@ -29,7 +29,7 @@ class MoveRequest(Value, frozen=True, kw_only=True):
 
 
 class ReplicaChoice(Value, frozen=True, kw_only=True):
-    """The node whose replica is restarted or rebuilt."""
+    """The request to restart or rebuild the replica on `node`."""
 
     node: str
 
@@ -46,7 +46,7 @@ class MaintenanceRequest(Value, frozen=True, kw_only=True):
 
 
 class AdoptionRequest(Value, frozen=True, kw_only=True):
-    """The decision that the data on one node replace those of all other replicas."""
+    """The request to adopt the data on `node` as authoritative. It replaces the data of all other replicas."""
 
     node: str
     folder: str = ""

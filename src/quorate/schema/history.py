@@ -1,4 +1,4 @@
-"""API responses for past changes."""
+"""API responses for the configuration history."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from quorate.model.cluster.enrolment import AuditRecord
 
 
 class PastChange(Value, frozen=True, kw_only=True):
-    """One past change.
+    """An entry of the configuration history.
 
     `id` is the ULID of the change. `revision` is the revision of the cluster database that the change created.
     """
@@ -22,7 +22,7 @@ class PastChange(Value, frozen=True, kw_only=True):
 
 
 class PastChanges(Value, frozen=True, kw_only=True):
-    """Past changes, newest first. `total` is the number of all changes that match the request."""
+    """A page of the configuration history, newest first. `total` counts all entries that match the request."""
 
     changes: tuple[PastChange, ...]
     total: int

@@ -22,7 +22,7 @@ class Member(Value, frozen=True, kw_only=True):
 
 
 class Names(Value, frozen=True, kw_only=True):
-    """Any list of objects. A response has one of these fields."""
+    """A list response of the API, reduced to names for shell completion. Only one field is set."""
 
     nodes: tuple[Named, ...] = ()
     groups: tuple[Named, ...] = ()

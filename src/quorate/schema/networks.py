@@ -7,7 +7,7 @@ from quorate.schema.objects import AsOf
 
 
 class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
-    """One of the last heartbeats that arrived on a path before the path was lost."""
+    """One of the last heartbeats that a node received from a peer on a network before contact was lost."""
 
     serial: int
     before_loss_ms: int
@@ -15,7 +15,7 @@ class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
 
 
 class PathView(Value, frozen=True, kw_only=True):
-    """One direction of a path: how well the node `hearer` receives the heartbeats of `sender` over `network`."""
+    """Heartbeat statistics for one direction: what the node `hearer` receives from `sender` on `network`."""
 
     network: str
     hearer: str
@@ -45,14 +45,14 @@ class PathView(Value, frozen=True, kw_only=True):
 
 
 class NodePaths(Value, frozen=True, kw_only=True):
-    """The paths over which one node receives the heartbeats of the other nodes."""
+    """One node's statistics of the heartbeats that it receives from each peer on each network."""
 
     node: int
     paths: tuple[PathView, ...]
 
 
 class PathMatrix(Value, frozen=True, kw_only=True):
-    """The paths between all nodes that are up, sorted by network, receiver and sender."""
+    """Heartbeat statistics between all nodes that are up, sorted by network, receiver and sender."""
 
     as_of: AsOf
     paths: tuple[PathView, ...]

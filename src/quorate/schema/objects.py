@@ -23,7 +23,7 @@ DesiredState = Literal["online", "offline"]
 
 
 class AsOf(Value, frozen=True, kw_only=True):
-    """The state of the cluster database that a response reflects.
+    """How fresh a response is: the revision of the cluster database that it reflects, and its age.
 
     `age_s` is the time since the responding node last knew that its cache was up to date.
     """
@@ -116,7 +116,7 @@ class ReasonView(Value, frozen=True, kw_only=True):
 
 
 class FailureCounts(Value, frozen=True, kw_only=True):
-    """Counts the failures of a resource or group since somebody last cleared the counts.
+    """The number of failures of a resource or group since the counters were last cleared.
 
     `clusctl-resource-get-failure-info.md` describes the counts.
     """
@@ -183,7 +183,7 @@ class ResourceView(Value, frozen=True, kw_only=True):
 
 
 class ReplicaView(Value, frozen=True, kw_only=True):
-    """The replica on one node.
+    """The replica of a database or disk on one node.
 
     While the cluster is choosing a primary, the role of an in-sync replica is `answered` or `silent`.
     """
@@ -297,7 +297,7 @@ class PlacesList(Value, frozen=True, kw_only=True):
 
 
 class StoreView(Value, frozen=True, kw_only=True):
-    """Shows which voters the cluster database has, and how many of them can still be lost."""
+    """The quorum status of the cluster database: its voters, and how many more of them may fail."""
 
     voters: tuple[str, ...] = ()
     voters_up: tuple[str, ...] = ()
@@ -352,7 +352,7 @@ class NetworkView(Value, frozen=True, kw_only=True):
 
 
 class HeartbeatIntervalsView(Value, frozen=True, kw_only=True):
-    """Shows how often nodes at a certain distance from each other send heartbeats."""
+    """The heartbeat timings between nodes in the same subnet, in different subnets, or in different sites."""
 
     distance: str
     """The distance between the nodes: `same_subnet`, `cross_subnet` (they have no common network) or `cross_site`."""
@@ -364,7 +364,7 @@ class HeartbeatIntervalsView(Value, frozen=True, kw_only=True):
 
 
 class LeaseChoice(Value, frozen=True, kw_only=True):
-    """One possible value for `lease_ms`, with its trade-offs."""
+    """A suggested value for the cluster's lease duration (`lease_ms`), with its trade-offs."""
 
     lease_ms: int
     words: str
@@ -453,7 +453,7 @@ class InterfaceList(Value, frozen=True, kw_only=True):
 
 
 class WhoAmI(Value, frozen=True, kw_only=True):
-    """The name and role under which the responding node knows the caller."""
+    """The caller's authenticated name and role, with details of the responding node and the endpoints."""
 
     name: str
     role: str

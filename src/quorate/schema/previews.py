@@ -1,4 +1,4 @@
-"""The views of previews and forecasts that the API, the CLI and the console show (design §5).
+"""API responses of what-if queries: the preview of a change, and the forecast of failures (design §5).
 
 `control.queries.forecast` creates them.
 """
@@ -10,7 +10,7 @@ from quorate.schema.objects import AsOf, ReasonView
 
 
 class StepView(Value, frozen=True, kw_only=True):
-    """One step of a preview: a decision of the coordinator, or an action of a group's owner.
+    """One predicted step of a dry run: a placement decision, or the start or stop of resources.
 
     `what` is a decision (place, move, hold, stay), or an action on the resources on the node `target` (stop, start).
     """
@@ -35,7 +35,7 @@ class StepView(Value, frozen=True, kw_only=True):
 
 
 class UnservedView(Value, frozen=True, kw_only=True):
-    """A group that should be online, but would not be online after the previewed change or loss."""
+    """A group that should be online, but would be offline after the simulated change or failure."""
 
     group: str
     node: str = ""
@@ -47,7 +47,7 @@ class UnservedView(Value, frozen=True, kw_only=True):
 
 
 class Preview(Value, frozen=True, kw_only=True):
-    """Shows what would happen after a change or loss, step by step.
+    """The result of a dry run: what the cluster would do after a change or a failure, step by step.
 
     A preview cannot predict that a resource fails to start.
     """
@@ -80,13 +80,13 @@ class Preview(Value, frozen=True, kw_only=True):
     loss.
     """
     needs_proof: tuple[str, ...] = ()
-    """The groups that would wait until somebody proves that a lost node is off."""
+    """The groups that could not fail over until it is confirmed that a lost node is powered off."""
     commits_wait: tuple[str, ...] = ()
     """The groups that would stay online, but whose commits would wait, because too few replicas are left."""
 
 
 class LossView(Value, frozen=True, kw_only=True):
-    """Shows what would happen if one object were lost now."""
+    """The predicted effects of the failure of one node, one site or the quorum resource."""
 
     lost: str
     kind: str

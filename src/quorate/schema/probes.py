@@ -1,4 +1,4 @@
-"""The probes that machines exchange during a validation, and the check of machines that want to join."""
+"""Messages for `quorate validate`: network probes between machines, and the check before a join."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Target(Value, frozen=True, kw_only=True):
 
 
 class ProbePlan(Value, frozen=True, kw_only=True):
-    """Which machines send probe packets to each other. The nodes of a running cluster do not probe each other."""
+    """Tells a machine which others to probe during a validation. Nodes of a cluster do not probe each other."""
 
     own: int
     """The index in `machines` of the machine that receives this plan."""
@@ -38,7 +38,7 @@ class ProbePlan(Value, frozen=True, kw_only=True):
 
 
 class SentProbe(Value, frozen=True, kw_only=True):
-    """The probe packets that a machine has sent to another over one network."""
+    """The results of the probe packets that one machine has sent to another over one network."""
 
     receiver: int
     network: str
@@ -54,7 +54,7 @@ class SentProbe(Value, frozen=True, kw_only=True):
 
 
 class SentProbes(Value, frozen=True, kw_only=True):
-    """The results of all probes that one machine has sent."""
+    """The results of one machine's validation tests: network probes, locks, disk reservations and DNS."""
 
     probes: tuple[SentProbe, ...] = ()
     locks: dict[str, LockTrial] = {}
@@ -66,7 +66,7 @@ class SentProbes(Value, frozen=True, kw_only=True):
 
 
 class JoiningCheck(Value, frozen=True, kw_only=True):
-    """The request to check machines that want to join. They must already be listening, as the plan says."""
+    """The request to validate machines before they join. They must be listening on the ports in `plan`."""
 
     plan: ProbePlan
     machines: dict[str, EnrolmentRequest]

@@ -7,6 +7,6 @@ from quorate.model.problems import Problem
 
 
 class ProblemDocument(Value, frozen=True, kw_only=True):
-    """The response to every request that is not executed: a list of problems."""
+    """The body of every error response of the API: a list of problems."""
 
     problems: tuple[Problem, ...]

@@ -73,7 +73,10 @@ class QuorumView(Value, frozen=True, kw_only=True):
 
 
 class LossResponse(Value, frozen=True, kw_only=True):
-    """Whether the cluster would keep its quorum (`answer` 0) or lose it (1) without certain voters (QU-15)."""
+    """Whether the cluster would keep its quorum without certain voters (QU-15).
+
+    `answer` is 0 if it would keep the quorum, and 1 if it would lose it.
+    """
 
     without: tuple[str, ...]
     answer: int

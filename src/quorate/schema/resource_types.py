@@ -9,7 +9,7 @@ from quorate.model.resources.properties import PropertyValue
 
 
 class TypeCode(Value, frozen=True, kw_only=True):
-    """The code with which a resource type is registered."""
+    """The request to register a resource type, with its Python source code."""
 
     code: str
     """The source of a Python file with one resource type. It runs as root on every node."""
@@ -55,7 +55,7 @@ class TypeView(Value, frozen=True, kw_only=True):
 
 
 class TypeCheck(Value, frozen=True, kw_only=True):
-    """One rule for resource types, and how a type broke it. `fault` is empty if the type obeys the rule."""
+    """The result of one conformance check of a resource type. `fault` is empty if the check passed."""
 
     rule: str
     fault: str

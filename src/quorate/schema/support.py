@@ -6,7 +6,7 @@ from quorate.model.base import Value
 
 
 class LogFile(Value, frozen=True, kw_only=True):
-    """One log of a node."""
+    """The name and size of one log of a node."""
 
     name: str
     size_bytes: int
@@ -25,14 +25,14 @@ class MachineDescription(Value, frozen=True, kw_only=True):
 
 
 class LogRequest(Value, frozen=True, kw_only=True):
-    """The request for the part of a log that ends at a certain byte, or before a certain time in the journal."""
+    """The request for the chunk of a log that ends at `end`: a byte offset, or a time for the journal."""
 
     name: str
     end: int
 
 
 class LogPart(Value, frozen=True, kw_only=True):
-    """A part of a log, which starts with a whole line. The cluster's secrets are masked as `***`."""
+    """A chunk of a log, starting at a line boundary. The cluster's secrets are masked as `***`."""
 
     start: int
     """The byte offset or time at which the part starts. The next older part ends there. 0 if there is none."""

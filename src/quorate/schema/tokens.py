@@ -11,7 +11,7 @@ TokenState = Literal["open", "used", "expired", "outdated", "revoked", "damaged"
 
 
 class TokenRequest(Value, frozen=True, kw_only=True):
-    """The request to create a token that is valid for `hours` hours.
+    """The request to create a join token that is valid for `hours` hours.
 
     With `witness`, the token is for a witness host instead of a node.
     """

@@ -27,7 +27,7 @@ class CertificateRenewalRequest(Value, frozen=True, kw_only=True):
 
 
 class IssuedCertificate(Value, frozen=True, kw_only=True):
-    """A new certificate, and what its owner needs to reach the cluster. All certificates are in PEM format."""
+    """A new client certificate, with the CA and the endpoints of the cluster. Certificates are in PEM format."""
 
     certificate: str
     authority: str
@@ -65,7 +65,7 @@ class PasswordRequest(Value, frozen=True, kw_only=True):
 
 
 class SignInRequest(Value, frozen=True, kw_only=True):
-    """The console's request to sign a user in: with name and password, or with the code of a link."""
+    """The console's request to sign a user in, with name and password or with a one-time code."""
 
     name: str = ""
     password: str = ""

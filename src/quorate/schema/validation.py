@@ -103,7 +103,7 @@ class MeasuredPath(Value, frozen=True, kw_only=True):
 
 
 class ValidationCheck(Value, frozen=True, kw_only=True):
-    """The result of one check."""
+    """The result of validating one area, such as clocks or networks."""
 
     area: str
     """What was checked: software, clocks, names, networks, storage, quorum or configuration."""
@@ -114,7 +114,7 @@ class ValidationCheck(Value, frozen=True, kw_only=True):
 
 
 class ValidatedMachine(Value, frozen=True, kw_only=True):
-    """The part of a report that is about one machine."""
+    """The validation result of one machine."""
 
     name: str
     status: int

@@ -18,7 +18,7 @@ class NoCredentials(FacilityError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Credentials:
-    """What one replica needs for mutual TLS with the others. Certificates, keys and CRLs are in PEM format."""
+    """The mutual TLS credentials of one replica of a replicated resource. Certificates, keys and CRLs are in PEM."""
 
     authorities: str
     """The CA certificates that the replica must trust. There are several during a key rotation."""
@@ -35,7 +35,7 @@ class Credentials:
 
 
 class Authority(Protocol):
-    """Issues the certificate of this node's replica. Needs neither the cluster database nor another node."""
+    """Issues the TLS credentials of this node's replica of a resource, without contacting etcd or another node."""
 
     async def credentials(self, common_name: str) -> Credentials:
         """Return this replica's current credentials, issued for `common_name`. Raises NoCredentials.

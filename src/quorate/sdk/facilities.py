@@ -24,11 +24,11 @@ SHORT_FAULT_MS: Final = 5_000
 
 
 class FacilityError(Exception):
-    """The base class of the errors that a facility raises. The message is one plain sentence."""
+    """The base class of errors from the process, address, mount and other APIs that resource types use."""
 
 
 class HoldRefused(FacilityError):
-    """Raised if the node may not start a process or add an address now."""
+    """Raised if the node may not start a process or add an address: it has no lease, or its sentinel refuses."""
 
 
 class CannotStart(FacilityError):
@@ -195,7 +195,7 @@ class Sandbox(Protocol):
 
 
 class HeldProcess(Protocol):
-    """A process that a system daemon has started for the resource (see `Processes.hold`)."""
+    """A process that a system daemon started for the resource, and that is killed if the node's lease expires."""
 
     @property
     def running(self) -> bool:
@@ -266,9 +266,10 @@ class Addresses(Protocol):
         ...
 
     async def protect(self, address: ServiceAddress) -> None:
-        """Register the address with the sentinel, and protect it with the address guard.
+        """Register a virtual IP with the sentinel, and add it to the address guard.
 
-        Raise HoldRefused. The address guard lets packets to the address pass only while the lease is valid.
+        The address guard is an nftables filter that passes packets only while the node's lease is valid. Raise
+        HoldRefused.
         """
         ...
 
@@ -280,23 +281,20 @@ class Addresses(Protocol):
         ...
 
     async def add(self, address: ServiceAddress, on_loss: Callable[[str], None], wait_ms: int = SHORT_FAULT_MS) -> None:
-        """Add the address to the interface, with a lifetime that the host renews while the lease is valid.
+        """Add a virtual IP to its interface, with a lifetime that is renewed while the node's lease is valid.
 
-        If the link goes down or the address is removed, the host re-adds and announces it as soon as possible.
+        If the link goes down or the address is removed, the resource host re-adds and announces it as soon as possible.
         Meanwhile, `present` and `link_up` stay True. If that takes longer than `wait_ms`, `on_loss` is called in the
-        event loop with a reason. Raise HoldRefused if the address is not protected.
+        event loop with a reason. Raise HoldRefused if `protect` was not called first.
         """
         ...
 
     def announce(self, address: ServiceAddress) -> None:
-        """Announce the address to its neighbors, now and then once a minute. Return immediately."""
+        """Send gratuitous ARP or NDP announcements for a virtual IP, now and then once a minute. Return immediately."""
         ...
 
     async def remove(self, address: ServiceAddress) -> None:
-        """Remove the address from the interface, from the address guard and from the sentinel's list.
-
-        Nothing happens if the address does not exist.
-        """
+        """Remove a virtual IP from its interface, and undo `protect`. Do nothing if the address does not exist."""
         ...
 
     def present(self, address: ServiceAddress) -> bool:

@@ -46,7 +46,7 @@ def answer_as_init_script(action: str, running: bool) -> tuple[int, bool]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class World:
-    """The state of a node in a test.
+    """The simulated state of a node, for testing a resource type.
 
     `programs` and `addresses` are what the resource has on the node. `answering` maps an address to the MAC address of
     another machine that has it. If `stalls` is true, every facility hangs after it has started something, so that a
@@ -165,7 +165,7 @@ class MemorySandbox(Sandbox):
 
 
 class MemoryProcesses(Processes):
-    """A fake of the `Processes` facility."""
+    """An in-memory fake of `Processes`, the API that starts a resource's programs."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -204,7 +204,7 @@ class MemoryProcesses(Processes):
 
 
 class MemoryAddresses(Addresses):
-    """A fake of the `Addresses` facility. `calls` records the order of the method calls."""
+    """An in-memory fake of `Addresses`, the API for virtual IPs. `calls` records the order of the method calls."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -263,7 +263,7 @@ class MemoryAddresses(Addresses):
 
 
 class MemoryUnits(Units):
-    """A fake of the `Units` facility."""
+    """An in-memory fake of `Units`, the API that runs systemd units."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -301,7 +301,7 @@ class MemoryUnits(Units):
 
 
 class MemoryMounts(Mounts):
-    """A fake of the `Mounts` facility."""
+    """An in-memory fake of `Mounts`, the API that mounts file systems."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -358,7 +358,7 @@ class MemoryMounts(Mounts):
 
 
 class MemoryValues(StoredValues):
-    """A fake of the `StoredValues` facility."""
+    """An in-memory fake of `StoredValues`, a resource's key-value store."""
 
     def __init__(self) -> None:
         self.values: dict[str, bytes] = {}
@@ -376,7 +376,7 @@ class MemoryValues(StoredValues):
 
 
 class MemoryAuthority(Authority):
-    """A fake of the `Authority` facility, with placeholder certificates. Increment `number` to rotate the keys."""
+    """A fake certificate authority that issues placeholder credentials. Increment `number` to rotate the keys."""
 
     def __init__(self) -> None:
         self.number = 1
@@ -395,7 +395,7 @@ class MemoryAuthority(Authority):
 
 
 class MemoryReservations(Reservations):
-    """A fake of the `Reservations` facility."""
+    """An in-memory fake of `Reservations`, the API for SCSI-3 persistent reservations."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -420,7 +420,7 @@ class MemoryReservations(Reservations):
 
 
 class RecordingContext:
-    """A partial context that records what a resource type reports. It has no facilities."""
+    """A partial fake of `Context` that only records a resource type's logs, progress and failure reports."""
 
     resource_id = "00000000-0000-0000-0000-000000000001"
     name = "under test"
@@ -474,7 +474,7 @@ class RecordingContext:
 
 
 class MemoryContext(RecordingContext):
-    """A fake `Context` with in-memory facilities."""
+    """A fake `Context` for testing resource types, with in-memory processes, virtual IPs, units and mounts."""
 
     def __init__(
         self, properties: Mapping[str, PropertyValue], world: World, secrets: Mapping[str, PropertyValue] | None = None

@@ -59,11 +59,11 @@ class Mounts(Protocol):
         ...
 
     def disk_hang(self) -> str:
-        """Return a message if the monitored device hangs, or ""."""
+        """Return an error message if the device monitored by `watch_disk` hangs, or "" if it responds."""
         ...
 
     def fault(self, device: str, point: str) -> str:
-        """Return why the file system on this device is unhealthy, or "" if it works."""
+        """Return an error message if `device` is not mounted on `point` or has failed, or "" if it is healthy."""
         ...
 
     async def answers(self, device: str, point: str) -> bool:
@@ -97,7 +97,7 @@ class Mounts(Protocol):
         ...
 
     async def hold_replicated_disk(self, minor: int) -> None:
-        """Register the DRBD device with this minor number with the sentinel, before it is set up. Raise HoldRefused."""
+        """Register a DRBD device with the sentinel for self-fencing, before setting it up. Raise HoldRefused."""
         ...
 
     async def end_replicated_disk(self, minor: int) -> None:

@@ -20,7 +20,7 @@ KILL_LIMIT_S: Final = 5.0
 
 
 class OutsideProcess:
-    """A pidfd for one process, valid until `close` or `end` is called."""
+    """A pidfd for a process that the cluster did not start. It is valid until `close` or `end` is called."""
 
     def __init__(self, pid: int, program: str) -> None:
         """Open the process. `program` is its name in messages. Raise OSError or OverflowError if there is none."""

@@ -52,26 +52,26 @@ class Promotion(msgspec.Struct, frozen=True):
 
     If it exceeds the number of members, `online` waits for none of them, and the primary acknowledges nothing."""
     reached: tuple[int, ...] = ()
-    """The highest position that this replica has reported. If it is now behind that, its data were replaced by an
+    """The highest position that this replica has reported. If it is now behind that, its data was replaced by an
     older copy. A type that never loses acknowledged changes must then raise `CannotComeOnlineHere` in `online`."""
 
 
 class ReplicaPosition(msgspec.Struct, frozen=True):
-    """Which data set a replica has, and up to which change."""
+    """The identity of a replica's data set, and its replication position, such as a WAL location."""
 
     data: str
-    """The identity of the data set. All its replicas share it, and newly created data get a new one."""
+    """The identity of the data set. All its replicas share it, and a newly created data set gets a new one."""
     order: tuple[int, ...]
     """The position of the latest change. It starts with the generation, and later changes compare higher."""
 
 
 class Adoption(msgspec.Struct, frozen=True):
-    """An administrator's decision that the data on this node replace those of all replicas."""
+    """An administrator's decision to make the data on this node authoritative, replacing that of all replicas."""
 
     number: int
     """A sequence number that increases with each adoption."""
     folder: str = ""
-    """The directory that holds the data. Empty if they are already in the replica's own directory."""
+    """The directory that holds the data. Empty if it is already in the replica's data directory."""
     given_up: tuple[str, ...] = ()
     """The identities of the data sets that this and earlier adoptions have discarded."""
     generation: int = 0
@@ -79,10 +79,10 @@ class Adoption(msgspec.Struct, frozen=True):
 
 
 class MembersDoNotFollow(ResourceFailed):
-    """Raised by `online` if the new primary works, but too few of its members follow it.
+    """Raised by `online` if the new primary works, but too few of its synchronous standbys follow it.
 
-    A member may need a rebuild first, which it does not get while the primary relies on it. So the cluster records that
-    only the primary is in sync, and calls `online` again with a promotion that has no members.
+    A standby may need a rebuild first, which it does not get while the primary relies on it. So the cluster records
+    that only the primary is in sync, and calls `online` again with a promotion that has no `members`.
     """
 
 
@@ -111,9 +111,10 @@ class ReplicatedType(ResourceType):
     """A local file for state that the type cannot store in its data. The host sets it after `open`."""
 
     async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
-        """Make other data this replica's own, sealed. Return their identity and the highest generation ever used.
+        """Import existing data as this node's replica, and leave it disconnected from any primary, as after `seal`.
 
-        Include the generations in an archive. After a crash, the host calls this again with the same number.
+        Return the data set's identity, and the highest generation ever used, including those in an archive. After a
+        crash, the host calls this again with the same `adoption.number`.
         """
         raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its directory'}")
 
@@ -126,9 +127,9 @@ class ReplicatedType(ResourceType):
 
     @abstractmethod
     async def create(self) -> None:
-        """Initialize new data, and leave nothing running.
+        """Initialize a new data set for the replicated resource, and leave nothing running.
 
-        If this node already has data, use them. The host calls `create` only if the cluster knows of no data for this
+        If this node already has data, use it. The host calls `create` only if the cluster knows of no data for this
         resource, and no other node has any.
         """
 
@@ -153,7 +154,7 @@ class ReplicatedType(ResourceType):
         """Return the position of the latest change that this replica has on disk.
 
         Return None while the position is unknown, for example while the replica replays its log after a start. Also
-        return None if there are no usable data: `fits` then returns False. After `seal`, the position must be exact. At
+        return None if there is no usable data: `fits` then returns False. After `seal`, the position must be exact. At
         other times it may be lower than what is on disk, but never higher.
         """
 
@@ -162,12 +163,12 @@ class ReplicatedType(ResourceType):
         """Return False if the replica needs a rebuild, because it cannot catch up with its primary.
 
         That is the case if the replica has diverged from the primary, if the primary has discarded changes that the
-        replica still needs, or if there are no usable data. If in doubt, return True.
+        replica still needs, or if there is no usable data. If in doubt, return True.
         """
 
     @abstractmethod
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
-        """Make the primary acknowledge a change only once at least `copies` of the nodes in `members` have it.
+        """Configure synchronous replication: the primary acknowledges a change once `copies` of `members` have it.
 
         If `copies` is 0, replication is asynchronous. If it exceeds the number of members, all changes wait. Return
         once the setting is in effect, so that no later change is acknowledged under an earlier setting. Return the
@@ -184,8 +185,8 @@ class ReplicatedType(ResourceType):
     def must_start_alone(self) -> bool:
         """Return True if this replica has its data, but every other replica needs a rebuild to follow it.
 
-        The cluster then starts it without members. Otherwise its first start would fail with `MembersDoNotFollow`. Use
-        only cached results of earlier calls.
+        The cluster then promotes it without synchronous standbys. Otherwise its first start would fail with
+        `MembersDoNotFollow`. Use only cached results of earlier calls.
         """
         return False
 
@@ -210,7 +211,7 @@ class ReplicatedType(ResourceType):
 
     @abstractmethod
     async def rebuild(self, primary: Replica) -> None:
-        """Replace this replica's data with those of `primary`, and run it as a standby.
+        """Replace this replica's data with a copy from `primary`, and run it as a standby.
 
         Resync incrementally if possible. A rebuild can take hours, so report progress periodically. If the primary
         changes, the host cancels `rebuild` and calls `terminate`. After an interruption, the replica has no usable

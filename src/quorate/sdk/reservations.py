@@ -21,7 +21,7 @@ class ReservedByOthers(FacilityError):
 
 
 class Reservations(Protocol):
-    """Reserves the disks of one resource."""
+    """Takes and releases SCSI-3 persistent reservations on the disks of one resource."""
 
     async def reserve(self, disk: str) -> None:
         """Reserve a disk. If another node has reserved it for the same resource, preempt that reservation.
@@ -36,5 +36,5 @@ class Reservations(Protocol):
         ...
 
     async def fault(self, disk: str) -> str:
-        """Return a message if this node has lost its reservation of the disk, or ""."""
+        """Return an error message if this node has lost its SCSI reservation of the disk, or "" otherwise."""
         ...

@@ -103,9 +103,9 @@ class Context(Protocol):
 
     @property
     def token(self) -> int:
-        """Return the fencing token: the number of the assignment under which the resource runs.
+        """Return the fencing token: a number that increases whenever the group is assigned to a node.
 
-        It increases monotonically. Pass it to storage or services that can reject requests with an older token.
+        Pass it to storage or services that can reject requests with an older token.
         """
         ...
 
@@ -119,7 +119,7 @@ class Context(Protocol):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the private properties, validated against the manifest and with its defaults filled in.
+        """Return the resource's type-specific properties, validated against the manifest and with defaults filled in.
 
         Secret properties are omitted.
         """
@@ -139,37 +139,37 @@ class Context(Protocol):
 
     @property
     def processes(self) -> Processes:
-        """Return the facility that starts the resource's programs. These programs cannot outlive the resource."""
+        """Return the API that starts the resource's programs. These programs cannot outlive the resource."""
         ...
 
     @property
     def addresses(self) -> Addresses:
-        """Return the facility for the resource's virtual IPs."""
+        """Return the API that adds and removes the resource's virtual IPs."""
         ...
 
     @property
     def units(self) -> Units:
-        """Return the facility that runs the resource's systemd units."""
+        """Return the API that runs the resource's systemd units."""
         ...
 
     @property
     def mounts(self) -> Mounts:
-        """Return the facility that mounts the resource's file systems."""
+        """Return the API that mounts the resource's file systems."""
         ...
 
     @property
     def stored_values(self) -> StoredValues:
-        """Return the facility that stores small values of the resource in the cluster database."""
+        """Return the API that stores small values of the resource in the cluster database."""
         ...
 
     @property
     def reservations(self) -> Reservations:
-        """Return the facility that reserves the resource's disks."""
+        """Return the API that takes SCSI-3 persistent reservations on the resource's disks."""
         ...
 
     @property
     def authority(self) -> Authority:
-        """Return the facility that issues TLS certificates to the resource's replicas."""
+        """Return the API that issues TLS certificates to the resource's replicas."""
         ...
 
     async def wait_until_ready(self) -> None:
@@ -194,8 +194,8 @@ class Context(Protocol):
     def report_progress(self, detail: str = "", step: int = 0) -> None:
         """Report the progress of a long call. This resets the pending timeout and the deadlock timeout.
 
-        A report with the same `detail` and `step` as the last one does not count, so a call that is stuck in a loop
-        still times out. `step` is any number that changes as the work proceeds, such as the bytes copied.
+        A report with the same `detail` and `step` as the last one is ignored, so a call that is stuck in a loop still
+        times out. `step` is any number that changes as the work proceeds, such as the bytes copied.
         """
         ...
 
@@ -220,7 +220,10 @@ class Context(Protocol):
         ...
 
     def clear_failure(self) -> None:
-        """Clear an *embedded* failure, because the failed part works again. Do nothing if there is no such failure."""
+        """Clear an *embedded* failure (one inside a resource that stays online) after recovery.
+
+        Otherwise do nothing.
+        """
         ...
 
     def report_found(self, what: str) -> None:
@@ -287,24 +290,25 @@ class ResourceType(ABC):
         return
 
     async def probe(self) -> str:
-        """Describe any part of the resource that is running here, although this instance did not start it.
+        """Detect whether the resource is already running on this node, although this instance did not start it.
 
-        Return "" if there is none, or if that is unknown. The host calls `probe` before the first `online` of each
-        assignment. `probe` delays a failover, so be quick, check only this node, and start nothing. Parts on other
-        machines are for `online` to detect (`Context.report_found`). Raise CannotComeOnlineHere if it is impossible to
-        tell whether a part is running. The host then does not call `online`.
+        Return a description of what is running, or "" if nothing is, or if that is unknown. The host calls `probe`
+        before the first `online` after the group was assigned to this node. `probe` delays a failover, so be quick,
+        check only this node, and start nothing. Parts on other machines are for `online` to detect
+        (`Context.report_found`). Raise CannotComeOnlineHere if it is impossible to tell whether a part is running. The
+        host then does not call `online`.
         """
         return ""
 
     async def adopt(self) -> None:
-        """Take over the running part that `probe` found, without a restart.
+        """Take over the already running resource that `probe` found, without a restart.
 
         The host calls `adopt` instead of `online`, if the manifest has `can_adopt`.
         """
         await self.online()
 
     async def end_found(self) -> None:
-        """Stop the running part that `probe` found. Raise an error if it cannot be stopped.
+        """Stop the already running resource that `probe` found. Raise an error if it cannot be stopped.
 
         After `end_found`, the host calls `online`.
         """

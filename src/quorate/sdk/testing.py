@@ -68,7 +68,7 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """The result of checking one rule. `fault` describes the violation, and is empty if the type passed."""
+    """The result of one conformance check. `fault` describes the violation, and is empty if the type passed."""
 
     rule: str
     fault: str
@@ -150,8 +150,6 @@ def _method_faults(kind: type[ResourceType]) -> Iterator[str]:
 
 
 class _TimedOut(Exception):
-    """Raised if a type's method timed out, so that further checks would only waste time."""
-
     def __init__(self, rule: str, what: str) -> None:
         super().__init__(what)
         self.rule = rule
@@ -181,7 +179,6 @@ def end_if_blocked(limit_s: float) -> Iterator[None]:
 
 
 async def _with_timeout(rule: str, calls: str, work: Awaitable[T]) -> T:
-    """Await `work` and return its result. Raise `_TimedOut` if it times out or blocks the event loop."""
     try:
         with end_if_blocked(BLOCK_LIMIT_S):
             async with asyncio.timeout(CHECK_LIMIT_S):

@@ -24,11 +24,11 @@ class Units(Protocol):
     """Runs the systemd units of one resource."""
 
     async def missing(self, unit: str) -> str:
-        """Return why this node does not have the unit, or "" if it does."""
+        """Return an error message if the systemd unit is not installed on this node, or "" if it is."""
         ...
 
     async def unusable(self, unit: str) -> str:
-        """Return why this node cannot run an installed unit, as a phrase to follow the unit's name, or "" if it can."""
+        """Return "" if this node can run an installed unit, or else the reason, as a phrase to follow its name."""
         ...
 
     async def running(self, unit: str) -> bool:

@@ -153,7 +153,6 @@ class Console:
         )
 
     def _dialog(self, path: str, handler: DialogPage) -> tuple[Route, Route]:
-        """Return the routes of a dialog. GET only shows it, and POST can commit its change."""
 
         async def show(request: Request, session: str) -> Response:
             return await handler(request, session, dict(request.query_params) | {"do": "look"})
@@ -174,7 +173,7 @@ class Console:
         await self._live.stop()
 
     def _page(self, page: Page, *, changes: bool = False) -> Callable[[Request], Awaitable[Response]]:
-        """Return the endpoint of a page. Users without a session are asked to sign in."""
+        """Wrap a page handler in the session check and, if it `changes` something, the CSRF check."""
 
         async def endpoint(request: Request) -> Response:
             session = session_of(request)
@@ -210,7 +209,7 @@ class Console:
         return self._renderer.show("overview.html", session, summary, "overview", content=content, troubles=troubles)
 
     async def _trouble(self, session: str, summary: ClusterSummary, group: GroupView) -> ProblemPanel | None:
-        """Return a group's problem panel for the overview, or None if the group has been deleted."""
+        """Return None if the group has been deleted in the meantime."""
         path = f"/v1/groups/{quote(group.name)}/explanation"
         try:
             found = await self._daemon.read(session, path, GroupExplanation)
@@ -358,7 +357,6 @@ class Console:
         return await self._change_pages.note(request, session, {})
 
     async def _report(self, request: Request, session: str) -> Response:
-        """Return the report about an incident as a text file."""
         name = request.path_params["id"]
         found = await self._daemon.read(session, f"/v1/incidents/{quote(name)}", IncidentView)
         headers = {"content-disposition": f'attachment; filename="incident-{quote(name)}.txt"'}

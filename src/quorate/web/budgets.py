@@ -1,4 +1,4 @@
-"""Limits how much of the daemon's time the console may use.
+"""Rate-limits the console's API requests by the time that the daemon spends on them.
 
 Some views of a large cluster take the daemon half a second or more. So if a large cluster changes constantly, pages lag
 by a few seconds. Isolated changes appear immediately.
@@ -10,31 +10,31 @@ import asyncio
 from typing import Final
 
 DEFAULT_SHARE: Final = 0.02
-"""Maximum sustained fraction of the daemon's time for one view."""
+"""Maximum sustained fraction of the daemon's time that requests to one API endpoint may use."""
 WORKER_SHARES: Final = {"/v1/forecast": 0.1}
-"""The fractions for views that a worker process computes. Their time includes the worker's startup."""
+"""Time shares of the endpoints that a worker process computes. Their time includes the worker's startup."""
 MAX_CHARGE_S: Final = 5.0
-"""Cap on the time charged for one request. A slower one was waiting, e.g. for a majority, not working."""
+"""Maximum time charged for one request. A slower one was blocked, e.g. waiting for quorum, not computing."""
 BURST_S: Final = 30.0
-"""Burst allowance: how much waiting time a view may owe before it is throttled."""
+"""Burst allowance: an endpoint is throttled only once its accumulated delay exceeds this."""
 ViewKey = tuple[str, ...]
-"""A view's path and query parameters."""
+"""The path and query parameters of an API request."""
 
 
 class ViewBudgets:
-    """Tracks the daemon time spent on each view."""
+    """A rate limiter per API endpoint, based on the time that the daemon took for previous requests."""
 
     def __init__(self) -> None:
         self._paid_until_s: dict[ViewKey, float] = {}
         """Per view, the time until which its budget is used up."""
 
     def charge(self, key: ViewKey, began_s: float, ended_s: float) -> None:
-        """Charge a view for the daemon's work between these two event loop times."""
+        """Charge a request's duration to the budget of its endpoint. The times are event loop times."""
         self._paid_until_s[key] = max(began_s, self._paid_until_s.get(key, 0.0)) + min(
             ended_s - began_s, MAX_CHARGE_S
         ) / WORKER_SHARES.get(key[0], DEFAULT_SHARE)
 
     def wait_s(self, *key: str) -> float:
-        """Return the seconds until the view may be requested again."""
+        """Return the seconds until the rate limit allows another request to this endpoint."""
         now_s = asyncio.get_running_loop().time()
         return max(self._paid_until_s.get(key, 0.0) - BURST_S - now_s, 0.0)

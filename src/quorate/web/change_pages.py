@@ -1,4 +1,4 @@
-"""The pages that change something. Each first shows a dialog with a preview of the effects."""
+"""The pages that modify the cluster. Each first shows a dialog with a preview of the effects."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ ALL_SETTINGS: Final = "several"
 
 
 class ChangePages:
-    """Handlers of the pages that change something."""
+    """Request handlers of the console pages that modify the cluster."""
 
     def __init__(self, daemon: DaemonClient, renderer: Renderer, dialogs: Dialogs, wizards: Wizards) -> None:
         self._daemon, self._renderer, self._dialogs, self._wizards = daemon, renderer, dialogs, wizards
@@ -65,7 +65,7 @@ class ChangePages:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def revert(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or apply the revert of a past change."""
+        """Show the dialog that reverts a change from the configuration history, or apply the revert."""
         path = f"/v1/history/{quote(request.path_params['id'])}"
         summary, past = await asyncio.gather(
             self._renderer.summary(session), self._daemon.read(session, path, PastChangeView)
@@ -83,7 +83,7 @@ class ChangePages:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or create a new resource in a group."""
+        """Show the dialog that adds a resource to a group, or create the resource."""
         summary, types = await asyncio.gather(
             self._renderer.summary(session), self._daemon.read(session, "/v1/resource-types", TypeList)
         )
@@ -104,7 +104,7 @@ class ChangePages:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def _type(self, session: str, name: str) -> TypeView | None:
-        """Return a resource type, or None if this node does not have it. The dialog then reports the error."""
+        """Return None if this node does not have the resource type. The dialog then reports the error."""
         if not name:
             return None
         with contextlib.suppress(RequestFailed):
@@ -112,19 +112,19 @@ class ChangePages:
         return None
 
     async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or end a user's session."""
+        """Show the dialog that ends a user's session, or end the session."""
         return await self._removal_dialog(
             request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "revoke", "--session"), "/users"
         )
 
     async def revoke_token(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or revoke a join token."""
+        """Show the dialog that revokes a join token, or revoke the token."""
         return await self._removal_dialog(
             request, session, form, "Revoke token {}", "POST", ("tokens", "revoke"), ("token", "revoke")
         )
 
     async def start_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or start a drill."""
+        """Show the dialog that starts a failover drill, or start the drill."""
         summary = await self._renderer.summary(session)
         dialog = drill_dialog(request.url.path, request.path_params["kind"], summary, form)
         if dialog is None:
@@ -132,7 +132,7 @@ class ChangePages:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def stop_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or stop a drill."""
+        """Show the dialog that stops a failover drill, or stop the drill."""
         return await self._removal_dialog(
             request, session, form, "Stop drill {}", "POST", ("drills", "stop"), ("drill", "stop"), "/drills"
         )
@@ -153,7 +153,7 @@ class ChangePages:
         )
 
     async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or delete an alert receiver."""
+        """Show the dialog that deletes an alert receiver, or delete the receiver."""
         argv, path = ("alert", "delete"), ("alert-receivers",)
         return await self._removal_dialog(request, session, form, "Delete receiver {}", "DELETE", path, argv, "/alerts")
 
@@ -167,7 +167,7 @@ class ChangePages:
         return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
 
     async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or revoke a user's access."""
+        """Show the dialog that revokes a user's access, or revoke it."""
         path, argv = ("users", "revoke"), ("user", "revoke")
         return await self._removal_dialog(
             request, session, form, "Revoke the access of {}", "POST", path, argv, "/users"
@@ -181,7 +181,7 @@ class ChangePages:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or delete a fence device."""
+        """Show the dialog that deletes a fence device, or delete the device."""
         argv = ("fence", "delete")
         return await self._removal_dialog(
             request, session, form, "Delete fence device {}", "DELETE", ("fence",), argv, "/fencing"
@@ -236,7 +236,7 @@ class ChangePages:
         return await self._wizards.add_node(session, summary, wants_token=request.method == "POST")
 
     async def act(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Preview or run an action on an object."""
+        """Show the dialog for the action in the URL, such as moving a group, or run the action."""
         given, summary = request.path_params, await self._renderer.summary(session)
         dialog = action_dialog(request.url.path, given["kind"], given["name"], given["verb"], summary, form)
         if dialog is None:

@@ -63,17 +63,20 @@ class DaemonClient:
         await self._http.aclose()
 
     async def read(self, session: str, path: str, kind: type[V], /, **query: str) -> V:
-        """Fetch a view. Raises RequestFailed."""
+        """Send a GET request and decode the response as `kind`. Raises RequestFailed."""
         return decode(await self._send(session, "GET", path, query=query), kind, "answer")
 
     async def history(self, session: str, /, **query: str) -> PastChanges:
-        """Return past changes, or none if the store does not respond. Raises RequestFailed if the user lacks access."""
+        """Return the configuration history, which is empty if the cluster database does not respond.
+
+        Raises RequestFailed if the user lacks access.
+        """
         return await history_or_empty(self.read(session, "/v1/history", PastChanges, **query))
 
     async def change(
         self, session: str, method: str, path: str, body: Mapping[str, object] | Value, /, **query: str
     ) -> ChangeResponse:
-        """Make or preview a change. Raises RequestFailed."""
+        """Send a request that modifies the cluster, or previews the modification. Raises RequestFailed."""
         changes = query.get("preview") != "true"
         response = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
         return decode(response, ChangeResponse, "answer")
@@ -127,7 +130,7 @@ class DaemonClient:
         body: bytes | None = None,
         changes: bool = False,
     ) -> bytes:
-        """Return the response body. If the request `changes` something, a lost response means an unknown outcome."""
+        """If the request `changes` something, a lost response is reported as an unknown outcome."""
         headers = {"authorization": f"Bearer {session}"} if session else {}
         request = HttpRequest(
             method,
@@ -151,14 +154,17 @@ class DaemonClient:
 
 
 async def history_or_empty(changes: Awaitable[PastChanges]) -> PastChanges:
-    """Return past changes, or none if the store does not respond. Raises RequestFailed if the user lacks access."""
+    """Await a request for the configuration history. Return an empty one if etcd does not respond.
+
+    Raises RequestFailed if the user lacks access.
+    """
     return await view_or_none(changes) or PastChanges(changes=(), total=0)
 
 
 async def view_or_none(view: Awaitable[V]) -> V | None:
-    """Return a view, or None if the store does not respond because this node has no majority.
+    """Await an API request. Return None on a timeout or server error, e.g. if this node has no quorum.
 
-    Raises RequestFailed if the user may not see the view.
+    Raises RequestFailed for client errors, such as missing permissions.
     """
     try:
         async with asyncio.timeout(HISTORY_TIMEOUT_S):

@@ -54,7 +54,7 @@ class Dialogs:
         self._daemon, self._show, self._results, self._wait_s = daemon, show, results, wait_s
 
     async def answer(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
-        """Show the dialog, or commit its change if the user has seen the consequences and confirmed."""
+        """Show the dialog, or commit its change if the user has seen the preview and confirmed it."""
         problems, has_changed = tuple[Problem, ...](), False
         query = {**dialog.query, "reason": form.get("reason", "")}
         if dialog.problems:
@@ -102,7 +102,6 @@ class Dialogs:
     async def _commit(
         self, session: str, time_s: float, dialog: Dialog, *, seen: str, query: Mapping[str, str]
     ) -> None:
-        """Commit the change and record its result. Raises RequestFailed."""
         change_id = create_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_change_id else ""
         own = {"change_id": change_id} if change_id else {}
         made = await self._daemon.change(
@@ -183,19 +182,17 @@ class Dialogs:
 
 
 def _is_allowed(summary: ClusterSummary, dialog: Dialog) -> bool:
-    """Return True if the user has the role that the change requires."""
     return ROLES.index(summary.me.role) >= ROLES.index(dialog.role)
 
 
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
-    """Return the name of the field that a problem concerns, or "" if the dialog has no such field."""
+    """Return the name of the form field that a problem concerns, or "" if there is none."""
     places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
     places = ("node_values",) if AT in problem.where else places
     return next((name for place in places for name in (SETTING_PREFIX + place, place) if name in names), "")
 
 
 def _with_reason(commands: str, reason: str) -> str:
-    """Add `--reason` to each command, one command per line."""
     option = f" {shlex.join(('--reason', reason))}"
     lines = commands.split("\n")
     return "\n".join(line if not reason or option in line else f"{line}{option}" for line in lines)

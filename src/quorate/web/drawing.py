@@ -13,7 +13,6 @@ LANE_PX: Final = 18
 
 
 def _aria_attributes(label: str) -> Markup:
-    """Return ARIA attributes: the label of a drawing, or `aria-hidden` if it has none."""
     return Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
 
 
@@ -23,7 +22,7 @@ def state_icon(name: str, label: str = "") -> Markup:
 
 
 def role_icon(name: str, label: str = "") -> Markup:
-    """Return the icon for a node's role for a group. `label` is its accessible label."""
+    """Return the icon that shows how a node relates to a group, such as owner or possible owner."""
     quiet = " quietly" if name in {"could", "never"} else ""
     return Markup('<svg class="seat{}" {}><use href="#m-{}"/></svg>').format(quiet, _aria_attributes(label), name)
 
@@ -56,7 +55,7 @@ def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: flo
 
 
 def phase_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
-    """Return a bar of phases, each with its start and end. All bars on a page share the scale `whole`."""
+    """Draw a timeline bar from phases (name, start, end). `whole` is the duration of the full width."""
     parts = Markup()
     for name, start, end in phases:
         x, width = 100 * start / whole, 100 * (end - start) / whole

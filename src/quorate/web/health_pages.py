@@ -34,7 +34,7 @@ TEST_WAIT_S: Final = 2.0
 
 
 class HealthPages:
-    """Shows availability, alerts and drills."""
+    """Request handlers of the pages for availability, alerts and failover drills."""
 
     def __init__(self, daemon: DaemonClient, renderer: Renderer, views: ViewCache, results: RecentResults) -> None:
         self._daemon, self._renderer, self._views, self._results = daemon, renderer, views, results

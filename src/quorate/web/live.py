@@ -26,8 +26,8 @@ RECONNECT_DELAY_S: Final = 1.0
 """Delay before reconnecting to the daemon's event stream."""
 
 ChangeCallback = Callable[[StoreChange | None], float]
-"""Takes a store change, or None if changes may have been missed. Returns the seconds until pages can fetch the new
-state."""
+"""Called with each change in the cluster database, or with None if changes may have been missed. Returns the seconds
+until pages can fetch the new state."""
 
 
 class LiveUpdates:
@@ -72,7 +72,6 @@ class LiveUpdates:
         self._change = asyncio.Event()
 
     def _announce_after(self, pause_s: float) -> None:
-        """Notify the pages of a change as soon as they can fetch new content."""
         loop = asyncio.get_running_loop()
         if self._timer is not None and self._timer.when() > loop.time() + pause_s:
             self._timer.cancel()
@@ -85,7 +84,7 @@ class LiveUpdates:
         self.changed()
 
     async def stop(self) -> None:
-        """Stop reading events."""
+        """Stop reading the daemon's event stream."""
         if self._timer is not None:
             self._timer.cancel()
         tasks = set(filter(None, (self._reader, self._watcher)))

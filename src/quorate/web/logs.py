@@ -15,7 +15,7 @@ from quorate.web.pages.problem_panel import LogExcerpt, log_excerpt
 
 TAIL_LINES: Final = 5
 TAIL_TIMEOUT_S: Final = 2.0
-"""Timeout for a log excerpt on a page about something else, because a node can be slow."""
+"""Timeout for fetching the log excerpt that is embedded in a page. A slow node must not delay the page."""
 MAX_LINES: Final = 200
 
 
@@ -28,7 +28,7 @@ async def read_log(daemon: DaemonClient, session: str, resource: ResourceView, l
 async def log_tail(
     daemon: DaemonClient, session: str, summary: ClusterSummary, resource: ResourceView | None
 ) -> LogExcerpt | None:
-    """Return the log tail of a failed resource. Return None if there is no such resource, or for a viewer."""
+    """Return the last log lines of `resource`, or None if it is None or the user only has the viewer role."""
     if resource is None or summary.me.role == "viewer":
         return None
     found = None

@@ -26,7 +26,7 @@ from quorate.web.view_cache import ViewCache
 
 
 class Renderer:
-    """Renders the templates."""
+    """Renders the console's Jinja templates to HTML responses."""
 
     def __init__(
         self, daemon: DaemonClient, views: ViewCache, status_cache: StatusCache, results: RecentResults

@@ -22,7 +22,7 @@ RESULT_TTL_S: Final = 60.0
 
 
 class Result(LocalValue):
-    """The result of a change."""
+    """The outcome of a user's last operation in the console, shown as a flash message."""
 
     what: str
     """A description of the change, such as `Move web`."""
@@ -36,7 +36,7 @@ class Result(LocalValue):
 
 
 class RecentResults:
-    """Stores each session's last result. `changed` is called when a pending result is updated."""
+    """Stores the flash message of each session. `changed` is called when a pending one is updated."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
@@ -44,18 +44,18 @@ class RecentResults:
         self._followed = set[asyncio.Task[None]]()
 
     def note(self, session: str, result: Result) -> None:
-        """Store a result, and drop expired ones."""
+        """Store a session's flash message, and drop expired ones."""
         now_s = time.monotonic()
         self._kept = {key: kept for key, kept in self._kept.items() if kept[0] > now_s}
         self._kept[session] = (now_s + RESULT_TTL_S, result)
 
     def get(self, session: str) -> Result | None:
-        """Return the result that a session's pages currently show."""
+        """Return a session's flash message, or None if there is none or it has expired."""
         until_s, result = self._kept.get(session, (0.0, None))
         return result if until_s > time.monotonic() else None
 
     def follow(self, session: str, result: Result, end: Awaitable[ChangeResponse]) -> None:
-        """Store a pending result, and update it when `end` completes."""
+        """Store the flash message of a pending operation, and update it when `end` returns the outcome."""
         self.note(session, result)
 
         async def wait() -> None:
@@ -72,6 +72,6 @@ class RecentResults:
         task.add_done_callback(self._followed.discard)
 
     def close(self) -> None:
-        """Stop waiting for results."""
+        """Cancel the tasks that wait for pending operations."""
         for task in self._followed:
             task.cancel()

@@ -26,7 +26,7 @@ STOP_CHECK_INTERVAL_S: Final = 0.5
 
 
 class BrowserProtocol(TimedProtocol):
-    """Serves one browser connection, whose address the daemon supplies."""
+    """The HTTP protocol for a browser connection that the daemon proxies over a Unix socket."""
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

@@ -22,7 +22,7 @@ V = TypeVar("V", bound=Value)
 
 
 class SetupPages:
-    """Shows the cluster's configuration."""
+    """Request handlers of the pages for settings, users and fence devices."""
 
     def __init__(self, daemon: DaemonClient, renderer: Renderer, change_pages: ChangePages) -> None:
         self._daemon, self._renderer, self._change_pages = daemon, renderer, change_pages
@@ -64,7 +64,7 @@ class SetupPages:
         return self._renderer.show("fencing.html", session, summary, "settings", content=found)
 
     async def _if_allowed(self, session: str, path: str, kind: type[V]) -> V | None:
-        """Return a view, or None if the user may not see it or the node cannot read it now."""
+        """Return None if the user lacks access, or if the node cannot serve the request now."""
         try:
             return await self._daemon.read(session, path, kind)
         except RequestFailed:

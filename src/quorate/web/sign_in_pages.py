@@ -43,7 +43,10 @@ class SignInPages:
         )
 
     async def resume_form(self, request: Request, session: str) -> Response:
-        """Handle a form from a previous session. The user has signed in again, perhaps in another window."""
+        """Handle a form with an outdated CSRF token: let the user resubmit it in the current session.
+
+        This happens after the user has signed in again, e.g. in another window. Cross-origin requests are rejected.
+        """
         if not same_origin(request) or not await self.is_valid_session(session):
             return self._renderer.render("refused.html", 403, problems=())
         return self._continue(session, request.url.path, await _user_input(request), 403)
@@ -118,10 +121,9 @@ def _address_of(request: Request) -> str:
 
 
 async def _user_input(request: Request) -> dict[str, str]:
-    """Return the user's input from the request's form."""
     return {name: value for name, value in (await read_form(request)).items() if name not in UNSAVED_FIELDS}
 
 
 def _is_own_path(path: str) -> bool:
-    """Return True if the path is local to this console. Browsers treat a backslash as a slash."""
+    """Browsers treat a backslash as a slash, so it could lead to another site."""
     return path.startswith("/") and not path.startswith("//") and "\\" not in path

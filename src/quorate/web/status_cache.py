@@ -37,7 +37,7 @@ class StatusCache:
         self._at: Position = (0, 0)
         """The store position (generation, revision) of the cached status."""
         self.notified: Position = (0, 0)
-        """The position up to which all change events have been received."""
+        """The store position up to which all change events have been received."""
         self._groups: dict[str, Position] = {}
         """The changed groups, each with the position of its last change."""
         self._others: Position = (0, 0)
@@ -45,7 +45,7 @@ class StatusCache:
         self._updating: asyncio.Task[None] | None = None
 
     def record_change(self, change: StoreChange | None) -> float:
-        """Record a change event. Return the seconds until pages can fetch the new state."""
+        """Mark what a store change has made stale. Return the seconds until pages can fetch the new status."""
         if change is None:
             self.notified = (0, 0)
             return 0.0
@@ -57,7 +57,7 @@ class StatusCache:
         return 0.0
 
     async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
-        """Return the status. `me` tells how fresh the daemon's data is. Raises RequestFailed."""
+        """Return the cluster status, refreshed if `me` reports a newer store revision. Raises RequestFailed."""
         if self._status is not None and self._can_update(position_of(me)):
             if self._updating is None or self._updating.done():
                 self._updating = start_task(self._update(session, self._status), "status", raises=RequestFailed)
@@ -80,12 +80,10 @@ class StatusCache:
             self._updating.cancel()
 
     def _can_update(self, wanted: Position) -> bool:
-        """Return True if only a few groups have changed since the cached status."""
         is_notified = wanted <= max(self.notified, self._at)
         return is_notified and self._others <= self._at and len(self._groups) <= MAX_GROUPS
 
     async def _update(self, session: str, status: ClusterStatus) -> None:
-        """Fetch the changed groups."""
         notified, names = self.notified, tuple(self._groups)
         if not names:
             self._at = max(self._at, notified)
@@ -97,7 +95,6 @@ class StatusCache:
 
 
 def _with_groups(status: ClusterStatus, fresh: Iterable[GroupView]) -> ClusterStatus:
-    """Return the status with these groups replacing their previous versions."""
     by_id = {group.id: group for group in fresh}
     groups = tuple(by_id.get(group.id, group) for group in status.groups)
     owned: dict[str, list[str]] = {}

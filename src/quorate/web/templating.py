@@ -16,7 +16,6 @@ _INVISIBLE: Final = {
 
 
 def _escape_controls(value: object) -> object:
-    """Escape control characters in a template's output."""
     return value.translate(_INVISIBLE) if type(value) is str else value
 
 

@@ -1,7 +1,7 @@
-"""Caches the cluster views that every page shows.
+"""Caches the API responses (views) that every console page shows.
 
 Hundreds of pages can be open, and some views of a large cluster take the daemon seconds. So each view is fetched once
-for all pages, and again only after the store has changed.
+for all pages, and again only after the cluster database has changed.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ V = TypeVar("V", bound=Value)
 MAX_AGE_S: Final = 10.0
 """Maximum age of a cached view, because parts of it change without a change in the store."""
 FIRST_WAIT_S: Final = 2.0
-"""How long a page waits for an optional view. On a busy machine, a worker takes longer than this to start."""
+"""How long a page waits for an optional API response. On a busy machine, a worker takes longer to start."""
 
 
 class _CacheEntry(MutableState):
@@ -37,7 +37,7 @@ class _CacheEntry(MutableState):
 
 
 class ViewCache:
-    """Caches the views that every page shows. `renewed` is called when pages should reload them."""
+    """A cache of API responses, shared by all pages. `renewed` is called when pages should reload."""
 
     def __init__(self, daemon: DaemonClient, budgets: ViewBudgets, renewed: Callable[[], None]) -> None:
         self._daemon, self._budgets, self._renewed = daemon, budgets, renewed
@@ -47,9 +47,9 @@ class ViewCache:
         self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
 
     async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
-        """Return a view. `me` is the daemon's response about the user, and tells how fresh its data is.
+        """Return an API response, from the cache if it is current or if the endpoint is rate-limited.
 
-        Raises RequestFailed.
+        `me`, the response of `/v1/me`, holds the daemon's current store revision. Raises RequestFailed.
         """
         key = _key(path, query)
         entry = self._entries.get(key)
@@ -67,7 +67,10 @@ class ViewCache:
             return await self._daemon.read(session, path, kind, **query)  # another user's session has expired
 
     async def read_slow(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
-        """Return a slow view without waiting, even if it is stale, and refresh it. Raises RequestFailed."""
+        """Return the cached response of an expensive endpoint even if stale, and refresh it in the background.
+
+        Waits only if nothing is cached. Raises RequestFailed.
+        """
         key, entry = (path,), self._entries.get((path,))
         if entry is None or not entry.has_response:
             return await self.read(session, me, path, kind)
@@ -80,7 +83,7 @@ class ViewCache:
         return cast("V", entry.response.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Like `read_slow`, but return None if the first request times out or the last one failed."""
+        """Like `read_slow`, but return None if the initial fetch times out or the latest refresh has failed."""
         try:
             async with asyncio.timeout(FIRST_WAIT_S):
                 if (first := self._entries.get((path,))) is not None:
@@ -102,7 +105,7 @@ class ViewCache:
             entry.response.cancel()
 
     def _renew_later(self, key: ViewKey) -> None:
-        """Make the pages reload as soon as the view's budget allows it."""
+        """Make the pages reload as soon as the rate limit allows it."""
 
         def renew() -> None:
             del self._timers[key]
@@ -142,7 +145,7 @@ def _is_current(entry: _CacheEntry, me: WhoAmI) -> bool:
 
 
 def position_of(me: WhoAmI) -> tuple[int, int]:
-    """Return the store generation and revision that the daemon has seen."""
+    """Return the cluster database's generation and revision from a `/v1/me` response."""
     return (me.as_of.generation, me.as_of.revision) if me.as_of is not None else (0, 0)
 
 

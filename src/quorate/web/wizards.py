@@ -144,7 +144,6 @@ class Wizards:
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
 
     async def _installed(self, session: str, template: str) -> tuple[str, ...]:
-        """Return this node's systemd units or OCF agents, if the template asks for one."""
         if template not in TYPE_PREFIXES:
             return ()
         prefix = TYPE_PREFIXES[template]
@@ -166,7 +165,6 @@ class Wizards:
         return findings_of(filter(None, await asyncio.gather(*map(check, resources))))
 
     async def _check(self, session: str, answers: Mapping[str, str]) -> tuple[tuple[Problem, ...], Preview | None]:
-        """Return the problems with the answers so far, and the preview of the changes."""
         body = SeveralChanges(changes=changes_of(answers, resources_of(answers)))
         try:
             answer = await self._daemon.change(session, "POST", "/v1/changes", body, preview="true")
@@ -181,7 +179,7 @@ def _step(answers: Mapping[str, str]) -> int:
 
 
 def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mapping[str, str]:
-    """Return the answers with the excluded nodes applied. This also answers step 3."""
+    """Apply the node exclusions to the form values. This also completes step 3 (Nodes)."""
     if not answers.get("exclude"):  # a replicated disk names its nodes even if none is excluded
         return {**{NODE_PREFIX + node: "" for node in nodes if answers.get("replicated")}, **answers}
     excluded = answers["exclude"].split(",")
@@ -222,6 +220,6 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
 
 
 def _hidden_fields(answers: Mapping[str, str], shown: set[str]) -> dict[str, str]:
-    """Return the answers that the next page does not show, and must carry in hidden fields."""
+    """Return the form values that the next page does not show, and must carry in hidden fields."""
     left_out = {"step", "shown", "exclude", "back_to", "do", "seen", "own_text", "reason", *shown}
     return {name: value for name, value in answers.items() if name not in left_out}

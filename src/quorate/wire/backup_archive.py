@@ -84,7 +84,7 @@ def read_archive(data: bytes, where: str) -> Backup:
 
 
 def _files(data: bytes, where: str) -> dict[str, bytes]:
-    """Return the files of an archive by name. If the archive ends early, files are missing in the result."""
+    """Files that a truncated archive lacks are omitted from the result."""
     found: dict[str, bytes] = {}
     at = 0
     for name in (MANIFEST, ENTRIES, COMPLETE):

@@ -1,6 +1,6 @@
 """Read and write YAML configuration files (decision 0191).
 
-Only plain data are read: maps, lists, strings, numbers, booleans and null. YAML 1.1's implicit types do not apply: `no`
+Only plain data is read: maps, lists, strings, numbers, booleans and null. YAML 1.1's implicit types do not apply: `no`
 is a string, and `12:30` is not a number. The reader constructs no objects and does not recurse, so no file can overload
 it. `lines` maps each value to its line, for error messages.
 """
@@ -18,7 +18,7 @@ from quorate.schema.configuration import Configuration
 MAX_DEPTH: Final = 10
 """Maximum nesting depth of maps and lists. A valid configuration has at most 7."""
 MAX_VALUES: Final = 150_000
-"""Maximum number of values in a file. A value counts once more for each PATH_CHARACTERS of its path."""
+"""Maximum number of values in a file. A value with a long path is charged one extra per `PATH_CHARACTERS`."""
 PATH_CHARACTERS: Final = 200
 MAX_FILE_PROBLEMS: Final = 50
 TAB: Final = "\t"
@@ -45,7 +45,7 @@ class FileContent(MutableState):
     """False if the rest of the file could not be read after a problem."""
 
     def line(self, path: str) -> int:
-        """Return the line of a value, or of the nearest object around it. Return 0 for the file as a whole."""
+        """Return the line number of the value at a dotted path, or of its nearest parent; 0 if there is none."""
         while path and path not in self.lines:
             path = path.rpartition(".")[0]
         return self.lines.get(path, 0)
@@ -57,8 +57,6 @@ class FileContent(MutableState):
 
 
 class _Open(MutableState):
-    """A map or list that is still being parsed."""
-
     path: str
     items: dict[str, Any] | list[Any]
     key: str | None = None
@@ -87,7 +85,6 @@ def read_file(text: str) -> FileContent:
 
 
 def _tabs(text: str) -> list[Problem]:
-    """Return a problem for each line of an unparsable file that is indented with a tab."""
     starts = enumerate((line[: len(line) - len(line.lstrip())] for line in text.splitlines()), 1)
     places = [f"line {number}, column {start.index(TAB) + 1}" for number, start in starts if TAB in start]
     return [error("file_has_tab", where=place) for place in places[:MAX_FILE_PROBLEMS]]
@@ -176,7 +173,6 @@ class _Reader:
 
 
 def _plain(text: str) -> object:
-    """Resolve a plain (unquoted) scalar."""
     if text in _WORDS:
         return _WORDS[text]
     if _INTEGER.fullmatch(text):

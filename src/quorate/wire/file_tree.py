@@ -28,7 +28,7 @@ class TooManyFiles(ValueError):
 
 
 def pack_tree(tree: FileTree) -> bytes:
-    """Return a tree of files as bytes. Raises TooManyFiles."""
+    """Serialize a file tree as compressed JSON. Raise TooManyFiles if it exceeds the size limits."""
     plain = encode(tree)
     if len(plain) > MAX_SIZE_BYTES or _has_too_many(plain):
         raise TooManyFiles("it has too many files, or they are too large")

@@ -23,7 +23,7 @@ LINE_LIMIT_BYTES: Final = 4096
 
 @dataclass(frozen=True, slots=True)
 class ProcessHandle:
-    """A resource's sandbox, which the sentinel can kill through `pid`."""
+    """Identifies a resource's PID namespace by its init process, so that the sentinel can kill all its processes."""
 
     pid: int
     start_time_ticks: int
@@ -31,7 +31,7 @@ class ProcessHandle:
 
 @dataclass(frozen=True, slots=True)
 class CgroupHandle:
-    """A resource's machine sandbox, which the sentinel can kill through its cgroup directory."""
+    """Identifies the cgroup that holds a resource's processes, by its directory, so that the sentinel can kill them."""
 
     folder: str
 
@@ -47,7 +47,7 @@ class AddressHandle:
 
 @dataclass(frozen=True, slots=True)
 class UnitHandle:
-    """A resource's systemd unit, which the sentinel can kill through its permission file and cgroup."""
+    """Identifies a resource's systemd unit and its cgroup, so that the sentinel can kill it and block restarts."""
 
     unit: str
     control_group: str
@@ -82,7 +82,7 @@ class ReplicatedDiskHandle:
 
 @dataclass(frozen=True, slots=True)
 class OtherHandle:
-    """Anything else that a resource has changed on its node, for example routes. Only its resource type can undo it."""
+    """Marks any other change that a resource has made to its node, such as routes. Only its type's code can undo it."""
 
     resource: str
 
@@ -101,7 +101,7 @@ Handle = (
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """Requests the sentinel's permission to start a process or add an address for a resource."""
+    """Asks the sentinel for permission to start a process or add an address, and registers it for cleanup."""
 
     request_id: int
     host: str
@@ -111,7 +111,7 @@ class Register:
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """Reports that a process has exited, or that an address was removed."""
+    """Tells the sentinel that a registered process has exited, or that a registered address was removed."""
 
     request_id: int
     host: str
@@ -136,7 +136,7 @@ class BadHandleMessage(Exception):
 
 
 def holding_to_json(holding: Handle) -> dict[str, object]:
-    """Serialize a handle as a JSON object, for messages and for the sentinel's list on disk."""
+    """Serialize the handle of a process, address or other OS object as JSON, for messages and the sentinel's files."""
     match holding:
         case ProcessHandle():
             return {"kind": "process", **asdict(holding)}

@@ -42,7 +42,7 @@ Message = Heartbeat | Acknowledgement
 
 
 class Frame(NamedTuple):
-    """The content of a datagram: a message, its envelope, and what the sender knows about the path to the receiver."""
+    """A decoded heartbeat datagram: the message, its session header, and flags about the network path."""
 
     message: Message
     envelope: Envelope
@@ -53,7 +53,7 @@ class Frame(NamedTuple):
     seen_log: MemberLog | None = None
     """The newest log position of the receiver's etcd member that the sender has seen."""
     refused: bool = False
-    """True if the sender refuses the receiver, because another machine already counts as the receiver's node."""
+    """True if the sender rejects the receiver, because another machine already has the receiver's node identity."""
     acknowledges: bool = False
     """True if this heartbeat also acknowledges the heartbeat that its envelope echoes (decision 0199)."""
     can_wait: bool = False
@@ -166,7 +166,6 @@ def _frame(data: bytes) -> Frame:
 
 @lru_cache(maxsize=CACHE_SIZE)
 def _decode_tail(end: bytes) -> tuple[Message, MemberLog | None, int]:
-    """Decode the output of `_encode_tail`: the message, the log position that the sender has seen, and the bits."""
     seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads("[" + end.decode())
     _check_integers(node, epoch)
     sender = Peer(node, _text(incarnation))

@@ -67,7 +67,7 @@ class ReportedState(enum.Enum):
 
 
 class FailureKind(enum.Enum):
-    """What has failed (behaviours 03 §14.3): the whole resource, a part inside it, or its network."""
+    """The kind of a resource failure: total, partial, network or client-induced (behaviours 03 §14.3)."""
 
     GENERAL = "general"
     EMBEDDED = "embedded"
@@ -104,10 +104,10 @@ class _Message(msgspec.Struct, frozen=True, tag_field="kind"):
 
 
 class Open(_Message, frozen=True, tag="open"):
-    """Tells the resource host to prepare a resource, or to change the properties of a prepared resource.
+    """Tells the resource host to load a resource without starting it, or to update its properties.
 
-    The resource stays offline. `type_name` is a built-in type or `module:Class`. A resource that is not offline uses
-    its old properties until it has been offline (behaviours 04 §3, 5024).
+    `type_name` is a built-in type or `module:Class`. A running resource keeps its old properties until it has been
+    stopped (behaviours 04 §3).
     """
 
     resource_id: str
@@ -171,7 +171,10 @@ class Online(_Message, frozen=True, tag="online"):
 
 
 class Adoption(msgspec.Struct, frozen=True):
-    """Says which data an administrator has chosen. See `sdk.replicated_type.Adoption` for the fields."""
+    """An administrator's choice of the data that replaces all replicas.
+
+    `sdk.replicated_type.Adoption` has the fields.
+    """
 
     number: int = 0
     folder: str = ""
@@ -183,7 +186,10 @@ ReplicaAction = Literal["create", "adopt", "seal", "follow", "rebuild", "acknowl
 
 
 class ReplicaStep(_Message, frozen=True, tag="replica_step"):
-    """Tells the resource host what the replica of a resource must do now. A newer step replaces an older one."""
+    """Tells the resource host the next action for a local replica, such as follow or rebuild.
+
+    Supersedes earlier ones.
+    """
 
     resource_id: str
     number: int
@@ -219,7 +225,7 @@ class Terminate(_Message, frozen=True, tag="terminate"):
 
 
 class Close(_Message, frozen=True, tag="close"):
-    """Tells the resource host to forget a resource. Unless it is offline, it is terminated first."""
+    """Tells the resource host to unload a resource. Unless it is offline, it is terminated first."""
 
     resource_id: str
     deleted: bool = False
@@ -227,7 +233,7 @@ class Close(_Message, frozen=True, tag="close"):
 
 
 class Control(_Message, frozen=True, tag="control"):
-    """Tells the resource host to call an operation that only this resource type has."""
+    """Tells the resource host to call a type-specific operation (`verb`) on a resource."""
 
     request_id: int
     resource_id: str
@@ -236,7 +242,7 @@ class Control(_Message, frozen=True, tag="control"):
 
 
 class Search(_Message, frozen=True, tag="search"):
-    """Probes a resource that should be offline here with its OCF agent (decision 0208).
+    """Tells the resource host to probe, with its OCF agent, a resource that should be offline here (decision 0208).
 
     The body of the `ControlAnswer` says what still runs afterwards, or is None if the host cannot call the agent now.
     """
@@ -256,13 +262,13 @@ class Prepare(_Message, frozen=True, tag="prepare"):
 
 
 class Inventory(_Message, frozen=True, tag="inventory"):
-    """Requests an `InventoryReport`."""
+    """Asks the resource host for the states of all its resources (an `InventoryReport`)."""
 
 
 class RequestAnswer(_Message, frozen=True, tag="request_answer"):
-    """The response to the `RequestToCluster` with the same ID.
+    """The daemon's response to a program's request that the resource host has forwarded (`RequestToCluster`).
 
-    `answer` is None if the host should retry soon, with the current token.
+    `answer` is None if the host should retry soon, with the current fencing token.
     """
 
     request_id: str
@@ -340,7 +346,7 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
 
 
 class ControlAnswer(_Message, frozen=True, tag="control_answer"):
-    """The result of a `Control` operation. `problem` is empty on success."""
+    """The resource host's result of a type-specific operation (`Control`). `problem` is empty on success."""
 
     request_id: int
     body: Json = None
@@ -384,7 +390,7 @@ class LogRecord(_Message, frozen=True, tag="log_record"):
 
 
 class RequestToCluster(_Message, frozen=True, tag="request_to_cluster"):
-    """Forwards a program's request to the daemon.
+    """Forwards an API request from one of a resource's programs to the daemon.
 
     The host resends it on a new connection if the old one closes without a response. So the daemon may get a request
     that its predecessor has already executed, with the same globally unique ID.

@@ -1,4 +1,4 @@
-"""Naming of resource hosts, which tells the daemon and the sentinel what runs in a host.
+"""Name prefixes of resource host processes, which tell the daemon and the sentinel what runs in a host.
 
 Standard library only: the sentinel loads this module.
 """

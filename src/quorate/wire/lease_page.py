@@ -69,7 +69,10 @@ def incarnation_hash(incarnation: str) -> int:
 
 
 def address_lifetime_s(lease_left_s: float) -> float:
-    """Return the lifetime of a virtual IP. A machine that stalls within its lease must not lose it."""
+    """Return the kernel lifetime to set on a virtual IP: the remaining lease plus a grace period.
+
+    The address must survive a stall of the machine that ends within the lease.
+    """
     return ADDRESS_LIFETIME_S + lease_left_s
 
 
@@ -81,7 +84,6 @@ def _slot(sequence: int, lease: Lease) -> bytes:
 
 
 def _read_slot(page: mmap.mmap, offset: int) -> tuple[int, Lease] | None:
-    """Return a slot's sequence number and lease, or None if its checksum is invalid."""
     return _decoded(page[offset : offset + _WORDS.size])
 
 
@@ -128,7 +130,10 @@ class LeaseWriter:
         self._write(Lease(incarnation_hash, lease_until_s, freezing_s, stop_timeout_s, self._lease.suspended_s))
 
     def record_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
-        """Publish how long the resource hosts were frozen, and which resources resume. Raises OSError."""
+        """Publish how long the resource hosts were frozen without a lease, and which resources resume.
+
+        Raises OSError.
+        """
         self._kept.write_text(" ".join(kept))
         self._write(replace(self._lease, suspended_s=self._lease.suspended_s + frozen_s))
 
@@ -165,7 +170,7 @@ class LeaseReader:
         return _newest(self._page)[1]
 
     def kept_resources(self) -> frozenset[str]:
-        """Return the ids of the resources that were only frozen in the last suspension. All others were killed."""
+        """Return the ids of the resources that were frozen, not killed, when the lease last expired."""
         try:
             return frozenset(self._kept.read_text().split())
         except OSError:

@@ -25,12 +25,12 @@ REPLY_BYTES: Final = 21
 
 
 def create_permit(random: bytes, key: bytes) -> bytes:
-    """Create a permit from RANDOM_BYTES unpredictable bytes and a heartbeat key."""
+    """Create the token that lets a joining machine probe the heartbeat port: the nonce `random` and its MAC."""
     return MAGIC + random + _mac(random, key)
 
 
 def reply_to(datagram: bytes, keys: Iterable[bytes]) -> bytes:
-    """Return the reply to a datagram, or b"" if it has no valid permit."""
+    """Return the payload to echo for a connectivity probe, or b"" if the datagram has no valid permit token."""
     if datagram[: len(MAGIC)] != MAGIC or len(datagram) < PERMIT_BYTES + REPLY_BYTES:
         return b""
     random, mac = datagram[len(MAGIC) : len(MAGIC) + RANDOM_BYTES], datagram[len(MAGIC) + RANDOM_BYTES : PERMIT_BYTES]

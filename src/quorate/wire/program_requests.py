@@ -15,7 +15,7 @@ from quorate.model.problems import Problem
 
 
 class ProgramRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """A request of a program. `path` begins with the version of the interface, such as `/v1/state`."""
+    """An HTTP request from a resource's program to the cluster. `path` is versioned, such as `/v1/state`."""
 
     method: str
     path: str
@@ -30,12 +30,12 @@ class ProgramRequest(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def text(self) -> str:
-        """Return the body as text in one line."""
+        """The request body as a single line of text."""
         return " ".join(self.body.decode(errors="replace").split())
 
 
 class ProgramAnswer(msgspec.Struct, frozen=True, kw_only=True):
-    """The response to a program's request. `version` is the version of a key, and otherwise empty."""
+    """The HTTP response to a resource's program. For a key-value request, `version` is the key's version."""
 
     status: int = 200
     body: bytes = b""

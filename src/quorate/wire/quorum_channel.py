@@ -1,8 +1,8 @@
 """The protocol between the daemon and the storage process, which controls the quorum storage.
 
-Messages are JSON lines. The storage process listens, and the daemon connects. Each order is the complete desired state,
-so the process follows only the latest one, even after its sender has exited. It reports its status on connecting and on
-every change.
+Messages are JSON lines. The storage process listens, and the daemon connects. Each `StorageOrder` is the complete
+desired state, so the process follows only the latest one, even after its sender has exited. It reports its status on
+connecting and on every change.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ DATA_DIRECTORY: Final = "{data}"
 
 
 class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
-    """Tells the storage process what to do with the quorum storage and the etcd member on it."""
+    """The daemon's command to the quorum storage process: the desired state of the storage and its etcd member."""
 
     mode: Literal["hold", "stay", "release"]
     kind: Literal["directory", "block_device"]
@@ -49,7 +49,7 @@ class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False
     controls_storage: bool = False
     runs: bool = False
     authorities: str = ""
-    """The `authorities` of the order with which the member was last started."""
+    """The CA digest (`StorageOrder.authorities`) with which the member was last started."""
     lacks_data: bool = False
     reached: bool = False
     """True if the quorum storage responded to the last read."""

@@ -12,12 +12,12 @@ from quorate.model.quorum.member_log import MemberLog
 
 
 def encode(seen: Mapping[int, MemberLog]) -> bytes:
-    """Return the content of the file for these log entries."""
+    """Serialize the last known Raft log position of each node's etcd member as JSON."""
     return json.dumps(seen, separators=(",", ":")).encode()
 
 
 def decode(data: bytes) -> dict[int, MemberLog]:
-    """Parse the content of the file. Raises ValueError if it is corrupt."""
+    """Parse the JSON file of etcd members' Raft log positions, by node. Raises ValueError if it is corrupt."""
     try:
         found = json.loads(data)
         return {int(node): MemberLog(str(member), int(last_entry)) for node, (member, last_entry) in found.items()}

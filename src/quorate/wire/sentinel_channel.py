@@ -19,7 +19,7 @@ from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import MemberLog
 
 PEER_CACHE_SIZE = 128
-"""Size of the cache of serialized per-peer report entries. That of an idle peer rarely changes."""
+"""Size of the cache of serialized per-peer report entries. An idle peer's entry rarely changes."""
 LINE_LIMIT_BYTES: Final = 1 << 20
 
 
@@ -30,7 +30,7 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """Tells the sentinel each node's address on each network, and its fabric address.
+    """Tells the sentinel each node's address on each network, and its network-independent (fabric) address.
 
     `metrics` has each network's metric by name, which determines the order of use. When a path is lost, the sentinel
     reports its last `history_length` heartbeats.
@@ -44,9 +44,10 @@ class Peers:
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """Tells the sentinel the heartbeat timings. The lease duration comes with each `Order`.
+    """Tells the sentinel the heartbeat timings. The lease duration is sent separately, in `Order` messages.
 
-    `timings` apply within a subnet. `peers` has each node's heartbeat interval and suspicion time (S), in milliseconds.
+    `timings` apply within a subnet. `peers` has each node's heartbeat interval and failure detection timeout, in
+    milliseconds.
     """
 
     timings: Timings
@@ -55,7 +56,7 @@ class Pace:
 
 @dataclass(frozen=True, slots=True)
 class Paths:
-    """Tells the daemon which paths to other nodes work. Sent on every change and every second."""
+    """Tells the daemon which network paths to other nodes work. Sent on every change and every second."""
 
     paths: tuple[PathState, ...]
     duplicate_nodes: tuple[int, ...] = ()
@@ -98,7 +99,7 @@ class RunProcess:
 
 @dataclass(frozen=True, slots=True)
 class RunHost:
-    """Tells the sentinel to keep an additional resource host running. It knows the command line itself."""
+    """Tells the sentinel to start and supervise an additional resource host process with this name."""
 
     name: str
 
@@ -139,7 +140,7 @@ class ReplaceProgram:
 
 @dataclass(frozen=True, slots=True)
 class StateCopied:
-    """The sentinel's response to `CopyState`, or the reason why it did not re-exec."""
+    """The sentinel's response during an in-place upgrade: `problem` says why its state dump or re-exec failed."""
 
     problem: str = ""
 

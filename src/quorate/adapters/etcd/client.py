@@ -67,8 +67,8 @@ RETRY_PAUSE_S = 0.02
 
 LONG_PAUSE_S = 0.2
 LONG_FAILURE_TIMEOUTS = 40
-"""After failing for this many connect timeouts (10 s by default), the client backs off to the long pause. No
-election or takeover lasts that long."""
+"""After failing for this many connect timeouts (10 s by default), the client backs off to `LONG_PAUSE_S`. No
+election or failover lasts that long."""
 
 ADMIN_TIMEOUT_S = 5.0
 """Timeout in seconds for membership changes and other rare calls."""
@@ -123,15 +123,12 @@ class EtcdClient:
 
     @property
     def short_timeout_s(self) -> float:
-        """Timeout for a small request on a new connection, and how long a failed endpoint is tried last."""
+        """Timeout for a small request on a new connection. A failed endpoint is deprioritized for as long."""
         return 4 * self._connections.connect_s
 
     @property
     def _attempt_s(self) -> float:
-        """Timeout for one attempt of an idempotent call, if there are other endpoints.
-
-        It outlasts an election, so the call waits for the new leader instead of switching endpoints.
-        """
+        """Timeout per attempt of an idempotent call. It outlasts an etcd leader election, to avoid a switch."""
         return 1.6 * self._connections.connect_s
 
     @property
@@ -158,11 +155,10 @@ class EtcdClient:
         return tuple(sorted(self._endpoints, key=sort_key))
 
     def set_endpoints(self, endpoints: Sequence[str], suspect: Iterable[str] = ()) -> None:
-        """Replace the list of endpoints, the preferred one first.
+        """Replace the list of endpoints, the preferred one first. Requests in flight are unaffected.
 
-        Requests in flight are unaffected, but a watch on an endpoint that becomes `suspect` is aborted. Those
-        endpoints are tried last, even after ones that have just failed: an unreachable machine uses up a request's
-        whole timeout, while a member that had no leader may soon have one.
+        `suspect` lists the endpoints of nodes whose heartbeats are missing. Watches on them are aborted, and they are
+        tried last of all: an unreachable machine uses up a request's whole timeout.
         """
         self._endpoints = tuple(endpoint.rstrip("/") for endpoint in endpoints)
         self._suspect = frozenset(endpoint.rstrip("/") for endpoint in suspect)
@@ -172,7 +168,6 @@ class EtcdClient:
                 wait.reschedule(0.0)
 
     def _is_suspect(self, endpoint: str) -> bool:
-        """Return True if this endpoint is suspect and another one is not."""
         return endpoint in self._suspect and not self._suspect.issuperset(self._endpoints)
 
     def avoid(self, endpoint: str) -> None:
@@ -184,10 +179,9 @@ class EtcdClient:
     async def txn(
         self, request: TxnRequest, *, timeout_s: float, repeatable: bool, attempt_s: float = 0.0
     ) -> TxnResponse:
-        """Execute one transaction.
+        """Execute an etcd transaction. Set `repeatable` if it is safe to retry.
 
-        Set `repeatable` if it is safe to retry. Each attempt then gets only part of the timeout; `attempt_s` can extend
-        that part.
+        Each attempt then gets only part of `timeout_s`; `attempt_s` can extend that part.
         """
         return await self._request(
             "KV/Txn", request, TxnResponse, timeout_s=timeout_s, repeatable=repeatable, attempt_s=attempt_s
@@ -228,7 +222,6 @@ class EtcdClient:
         raise grpc_error(connection.headers) or NoResponse("etcd ended the watch stream")
 
     async def _next_chunk(self, endpoint: str, connection: Connection, idle_timeout_s: float) -> bytes:
-        """Return the next chunk of a stream, or b"" at its end. Raises NoResponse if the endpoint is suspect."""
         try:
             async with asyncio.timeout(0.0 if self._is_suspect(endpoint) else idle_timeout_s) as wait:
                 self._waits[wait] = endpoint
@@ -242,7 +235,7 @@ class EtcdClient:
     # Members and maintenance
 
     async def status(self, endpoint: str, *, timeout_s: float | None = None) -> Status:
-        """Return one member's own status. Also works if the member has no leader."""
+        """Return the status of the etcd member at `endpoint`. This works even without a leader."""
         return await self._post(
             endpoint, "Maintenance/Status", Empty(), Status, timeout_s or self.short_timeout_s, with_leader=False
         )
@@ -310,7 +303,7 @@ class EtcdClient:
         return response.members
 
     async def alarms(self) -> tuple[Alarm, ...]:
-        """Return the alarms of etcd that are active."""
+        """Return the active etcd alarms."""
         return await self._alarm(AlarmRequest("GET"))
 
     async def disarm_alarm(self, member_id: int, alarm: Literal["NOSPACE", "CORRUPT"]) -> tuple[Alarm, ...]:

@@ -36,7 +36,7 @@ _PREFIX_BYTES = 5
 
 
 class ConnectionPool:
-    """The connection pool of one client. With `tls`, members need a certificate from the trusted CA."""
+    """A pool of gRPC connections to etcd members. With `tls`, their certificates are verified."""
 
     def __init__(self, tls: ssl.SSLContext | None, connect_s: float = CONNECT_TIMEOUT_S) -> None:
         self._tls, self.connect_s = tls, connect_s
@@ -83,7 +83,6 @@ class ConnectionPool:
         return connection
 
     async def _connect(self, endpoint: str) -> Connection:
-        """Adopt a handshake that another caller abandoned, or open a new connection. Raises OSError."""
         reached = asyncio.Event()
         if opening := next((one for one, other in self._handshakes.items() if other == endpoint), None):
             del self._handshakes[opening]
@@ -118,7 +117,7 @@ class ConnectionPool:
             self._keep_if_free(endpoint, opening.result())
 
     def release(self, endpoint: str, connection: Connection) -> None:
-        """Return a connection to the pool, if its request has finished or may finish soon."""
+        """Return a connection to the pool. Close it unless its request is done or only awaits the response."""
         self._used.discard(connection)
         if connection.awaits_response and not self._is_closed:
             timer = asyncio.get_running_loop().call_later(LATE_RESPONSE_S, self._end_wait, connection)
@@ -187,7 +186,7 @@ class ConnectionPool:
 
 @lru_cache(maxsize=256)
 def build_headers(endpoint: str, path: str, *, with_leader: bool = True, method: str = "POST") -> Headers:
-    """Return the headers of a request."""
+    """Return the HTTP/2 headers of a request to etcd. `with_leader` makes it fail if there is no leader."""
     address = urlsplit(endpoint)
     headers = [(":method", method), (":scheme", address.scheme), (":path", path), (":authority", address.netloc)]
     if method == "POST":

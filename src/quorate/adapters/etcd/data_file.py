@@ -85,7 +85,7 @@ def copy_for_new_cluster(source: Path, target: Path) -> None:
 
 
 class _Tree:
-    """Finds offsets in a data file, as of its newest complete transaction."""
+    """A reader of a bbolt file's B+tree, as of the newest complete transaction."""
 
     def __init__(self, descriptor: int) -> None:
         self.descriptor = descriptor
@@ -94,7 +94,7 @@ class _Tree:
         self.buckets = self.values(root * self._page_size)
 
     def unpack(self, layout: struct.Struct, at: int) -> tuple[int, ...]:
-        """Return the numbers at this offset."""
+        """Read and unpack the struct at file offset `at`."""
         return layout.unpack(os.pread(self.descriptor, layout.size, at))
 
     def _transactions(self) -> Iterator[tuple[int, int]]:
@@ -110,7 +110,7 @@ class _Tree:
         return root * self._page_size or self.buckets[name] + _BUCKET.size
 
     def values(self, root: int) -> dict[bytes, int]:
-        """Return the offset of each value below the page at this offset, by its key."""
+        """Return the file offset of each value, by key, in the subtree whose root page is at offset `root`."""
         found: dict[bytes, int] = {}
         pages, seen = [root], set[int]()
         while pages:

@@ -1,13 +1,8 @@
 """Errors of etcd calls, and which of them prove that the request was not executed.
 
-    EtcdError
-    ├── NotSent     no byte of the request was sent; proves that nothing was executed
-    ├── NoResponse    the request may have been sent, but no usable response arrived; proves nothing
-    └── Refused     etcd returned an error; a few of these prove that nothing was executed
-
-NOT_EXECUTED is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to Raft, no error
-proves anything: the proposal may still commit long after the response. This applies to "request timed out" in all its
-forms, "leader changed", "server stopped", "request cancelled" and a closed connection inside etcd.
+`NOT_EXECUTED` is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to Raft, no
+error proves anything: the proposal may still commit long after the response. This applies to "request timed out" in all
+its forms, "leader changed", "server stopped", "request cancelled" and a closed connection inside etcd.
 """
 
 from __future__ import annotations
@@ -47,7 +42,7 @@ class NotSent(EtcdError):
 
 
 class NoResponse(EtcdError):
-    """Raised on a timeout, a broken connection, or a response that is not from etcd."""
+    """Raised on a timeout, broken connection or invalid response. etcd may have executed the request."""
 
 
 class Refused(EtcdError):

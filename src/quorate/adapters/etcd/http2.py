@@ -46,7 +46,7 @@ _CONFIGURATION: Final = H2Configuration(
 
 
 class Connection(asyncio.Protocol):
-    """One connection. Every method that waits raises ConnectionError if the connection breaks."""
+    """An HTTP/2 client connection. Its coroutines raise ConnectionError if the connection breaks."""
 
     def __init__(self) -> None:
         self.headers: Mapping[str, str] = {}
@@ -106,7 +106,6 @@ class Connection(asyncio.Protocol):
         self._send_content()
 
     def _send_content(self) -> None:
-        """Send as much of the request as the server accepts now."""
         http = self._http
         while self._unsent:
             size = min(len(self._unsent), http.max_outbound_frame_size, http.local_flow_control_window(self._stream))

@@ -33,7 +33,7 @@ class Empty(Message, frozen=True):
 
 
 class StoredKey(Message, frozen=True):
-    """One stored key with its value. For a deleted key, only its name and the revision of its deletion are set."""
+    """An etcd key-value pair. For a deleted key, only `key` and `mod_revision` are set."""
 
     key: Annotated[bytes, 1] = b""
     value: Annotated[bytes, 5] = b""
@@ -42,7 +42,7 @@ class StoredKey(Message, frozen=True):
 
 
 class RangeRequest(Message, frozen=True):
-    """Read one key, or all keys from `key` up to `range_end`, which is not included."""
+    """A request to read one key, or all keys in the range [`key`, `range_end`)."""
 
     key: Annotated[bytes, 1]
     range_end: Annotated[bytes, 2] = b""
@@ -60,14 +60,14 @@ class RangeResponse(Message, frozen=True):
 
 
 class PutRequest(Message, frozen=True):
-    """Write one key."""
+    """A request to write one key."""
 
     key: Annotated[bytes, 1]
     value: Annotated[bytes, 2]
 
 
 class DeleteRangeRequest(Message, frozen=True):
-    """Delete one key."""
+    """A request to delete one key."""
 
     key: Annotated[bytes, 1]
 
@@ -83,7 +83,7 @@ class Compare(Message, frozen=True):
 
 
 class RequestOp(Message, frozen=True):
-    """One operation of a transaction. Only the field for the kind of this operation is set."""
+    """One operation of an etcd transaction. Exactly one field is set."""
 
     request_range: Annotated[RangeRequest | None, 1] = None
     request_put: Annotated[PutRequest | None, 2] = None
@@ -97,10 +97,7 @@ class ResponseOp(Message, frozen=True):
 
 
 class TxnRequest(Message, frozen=True):
-    """Execute the operations in `success` if every condition is met, otherwise those in `failure`.
-
-    The check of the conditions and the operations are one atomic step.
-    """
+    """An etcd transaction: atomically run `success` if all comparisons hold, otherwise `failure`."""
 
     compare: Annotated[tuple[Compare, ...], 1] = ()
     success: Annotated[tuple[RequestOp, ...], 2] = ()
@@ -144,7 +141,7 @@ class WatchRequest(Message, frozen=True):
 
 
 class Event(Message, frozen=True):
-    """One change of one key."""
+    """An etcd watch event: a put or delete of one key."""
 
     kv: Annotated[StoredKey, 2]
     type: Annotated[Literal["PUT", "DELETE"], 1] = "PUT"
@@ -240,7 +237,7 @@ class AlarmRequest(Message, frozen=True):
 
 
 class AlarmResponse(Message, frozen=True):
-    """The alarms of etcd that are active."""
+    """The active etcd alarms."""
 
     header: Annotated[Header, 1] = Header()
     alarms: Annotated[tuple[Alarm, ...], 2] = ()

@@ -43,7 +43,7 @@ class PeerUnreachable(Exception):
 
 
 class PeerResponse(LocalValue):
-    """The response of a running member, or of a witness host without one.
+    """The result of probing an etcd peer port, served by a member or by a witness host that runs none.
 
     `witness_message` is the witness host's status text. `certificate` is the peer's certificate in DER.
     """
@@ -57,7 +57,10 @@ class PeerResponse(LocalValue):
     """The members that `witness_message` refers to, or None if the witness host does not report them."""
 
     def lacks_data_of(self, member: str) -> bool:
-        """Return True if the witness host lacks the data to run this member. A response can predate the member."""
+        """Return True if the witness host reports that it has no data directory for this etcd member.
+
+        A response that lists only other members does not apply: it can predate this one.
+        """
         is_meant = bool(member) if self.members is None else member in self.members
         return self.witness_message == "lacks data" and is_meant
 
@@ -107,7 +110,7 @@ class PeerClient:
 
 
 def parse_peer_response(body: bytes) -> PeerResponse:
-    """Parse a `/version` response: a `WitnessStatus` is from a witness host, anything else from a member."""
+    """Parse the `/version` response of an etcd member, or the `WitnessStatus` of a witness host without one."""
     try:
         status = decode(body, WitnessStatus)
     except CorruptData:

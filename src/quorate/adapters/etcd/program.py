@@ -23,9 +23,7 @@ PROGRESS_INTERVAL_MS = 400
 """Interval of progress notifications on an idle watch. `store.WATCH_IDLE_TIMEOUT_S` is longer, so one may be late."""
 
 MAX_TXN_OPS = 2048
-"""Maximum number of guards, and of writes, in one transaction.
-
-It is enough for one step in a cluster of maximum size. etcd's default is 128."""
+"""Maximum comparisons, and writes, per transaction. etcd's default of 128 is too low for a large cluster."""
 
 MAX_REQUEST_BYTES = 1_572_864
 """Maximum request size: etcd's default, pinned because the writer relies on it when splitting at 1 MiB."""
@@ -93,7 +91,7 @@ class EtcdMissing(Exception):
 
 
 def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
-    """Return the command line for this member. `version` is the binary's version, or empty if unknown."""
+    """Return an etcd member's command line. `version` is the binary's version, or empty if unknown."""
     is_new = numbers(version) >= (3, 7)
     prefix = "" if is_new else "experimental-"
     scheme = "http" if settings.tls is None else "https"
@@ -134,19 +132,15 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
 
 
 def command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
-    """Return `argv`, prefixed with Go runtime settings that reduce CPU and memory use.
+    """Return an etcd member's command line, prefixed with Go runtime settings that save CPU and memory.
 
-    With one scheduler thread, an idle leader uses a quarter less CPU time. Earlier garbage collection saves about half
-    the memory (decision 0205).
+    With GOMAXPROCS=1, an idle leader uses a quarter less CPU time. GOGC=25 halves the memory (decision 0205).
     """
     return ("/usr/bin/env", "GOMAXPROCS=1", "GOGC=25", *argv(settings, binary, version))
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:
-    """Return the path of the etcd binary. Raises EtcdMissing.
-
-    The order of precedence is the environment variable, the bundled binary, then PATH.
-    """
+    """Return the etcd binary: $QUORATE_ETCD, else the bundled one, else that in PATH. Raises EtcdMissing."""
     named = environment.get(BINARY_ENVIRONMENT)
     # `which` also checks that the file may be executed
     found = shutil.which(named or BUNDLED_BINARY)

@@ -29,7 +29,7 @@ _SMALL_NUMBERS: Final = tuple(bytes((number,)) for number in range(0x80))
 
 
 class Message(msgspec.Struct, frozen=True, gc=False):
-    """The base class of all messages."""
+    """The base class of protobuf messages."""
 
 
 class _Field(NamedTuple):
@@ -44,7 +44,7 @@ class _Field(NamedTuple):
 
 
 def encode(message: Message) -> bytes:
-    """Serialize a message."""
+    """Serialize a message in the protobuf wire format."""
     parts: list[bytes] = []
     for name, tag, kind, names, is_repeated, is_oneof in _fields(type(message)):
         value = getattr(message, name)
@@ -68,10 +68,7 @@ def decode(data: bytes, kind: type[AnyMessage]) -> AnyMessage:
 
 
 def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessage:
-    """Parse the message between two offsets.
-
-    Helpers are inlined for speed, because a full read has one message for every key.
-    """
+    """Parse the message in `data[at:end]`. Helpers are inlined for speed: a read has one message per key."""
     readers, values, repeated = _readers(kind), dict[str, Any](), dict[str, list[Any]]()
     while at < end:
         tag = data[at]

@@ -63,10 +63,9 @@ ATTEMPT_FRACTION = 0.4
 
 
 class EtcdStore:
-    """Implements `Store` with one etcd cluster.
+    """Implements the `Store` port with an etcd cluster. The caller closes the client.
 
-    `generation` is the store's current generation. Create a new EtcdStore after a restore or after the etcd cluster is
-    re-formed. The caller closes the client.
+    `generation` identifies that cluster. It changes after a restore or a rebuild, which needs a new `EtcdStore`.
     """
 
     def __init__(self, etcd_client: EtcdClient, *, generation: int = 1) -> None:
@@ -75,10 +74,10 @@ class EtcdStore:
         self._known_revision = 0
 
     def note_position(self, position: Position) -> None:
-        """Record a revision that the store has reached, so that watches can detect that they lag.
+        """Record a revision that etcd is known to have reached, so that watches can detect that they lag.
 
-        It may come from another node's heartbeat. This object's own reads and commits are recorded automatically. Other
-        generations are ignored.
+        It may come from another node's heartbeat. Revisions from before or after a restore (other generations) are
+        ignored.
         """
         if position.generation == self.generation:
             self._known_revision = max(self._known_revision, position.revision)
@@ -86,7 +85,7 @@ class EtcdStore:
     async def read(
         self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
     ) -> StoreSnapshot:
-        """See `Store.read`."""
+        """Read keys and prefixes at one revision, linearizably (see `Store.read`)."""
         request = TxnRequest(
             success=(*(_read_key(key) for key in keys), *(_read_prefix(prefix) for prefix in prefixes)),
             failure=(_NEVER_WRITTEN,),
@@ -105,7 +104,7 @@ class EtcdStore:
         return StoreSnapshot(position, _items(txn_response))
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
-        """See `Store.commit`.
+        """Apply `writes` atomically if all `guards` hold, as one etcd transaction (see `Store.commit`).
 
         StoreAlarm with NOSPACE does not prove that nothing was executed: etcd also reports it after executing the write
         that exceeds its quota. But nothing is executed later, so a read reveals the outcome.
@@ -123,10 +122,10 @@ class EtcdStore:
         return CommitResult(position, txn_response.succeeded, () if txn_response.succeeded else _items(txn_response))
 
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
-        """See `Store.watch`.
+        """Yield the changes under `prefix` after a revision, reconnecting as needed (see `Store.watch`).
 
         Raises Compacted even if only one revision could be missing. Raises StoreUnavailable if there is no endpoint,
-        which happens if only the quorum resource votes and no node controls it.
+        which happens if the quorum resource is the only voter and no node runs it.
         """
         watch_state = WatchState(
             prefix, generation=self.generation, after_revision=after_revision, max_lag_s=MAX_WATCH_LAG_S

@@ -57,9 +57,10 @@ def read_wal_end(data_dir: Path) -> MemberLog | None:
 
 
 def has_wrong_member_id(end: MemberLog | None, member: str) -> bool:
-    """Return True if a new member runs with an ID other than `member` (hex), and so never gets an entry.
+    """Return True if the WAL has no Raft entry and belongs to an etcd member ID other than `member` (hex).
 
-    A new member gets its ID from a peer, and a restarting peer lists past members while it replays its WAL.
+    Such a member never receives entries. A new member gets its ID from a peer, and a restarting peer lists removed
+    members while it replays its WAL.
     """
     return end is not None and end.member != member and not end.last_entry
 

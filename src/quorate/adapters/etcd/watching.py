@@ -33,7 +33,7 @@ class WatchBroken(EtcdError):
 
 
 class WatchState:
-    """The state of a watch of `prefix` that has seen all events up to `revision`."""
+    """The state of an etcd watch on `prefix`, which has delivered all events up to `revision`."""
 
     def __init__(self, prefix: str, *, generation: int, after_revision: int, max_lag_s: float) -> None:
         self.revision = after_revision
@@ -58,7 +58,7 @@ class WatchState:
         )
 
     def receive(self, message: WatchResponse) -> WatchBatch | None:
-        """Return the batch that this message completes, or None.
+        """Process a watch response. Return a batch of events or a progress update, or None if there is none yet.
 
         Raises Compacted if the history was compacted, and WatchBroken if the stream must be reopened.
         """

@@ -13,10 +13,7 @@ from quorate.adapters.kernel import arp, ndp
 
 
 class Announcer:
-    """Announces IP addresses in the network namespace in which it is created.
-
-    Does nothing without the permission to open a packet socket.
-    """
+    """Sends gratuitous ARP and neighbor advertisements. Does nothing if it may not open a packet socket."""
 
     def __init__(self) -> None:
         self._socket: socket.socket | None = None

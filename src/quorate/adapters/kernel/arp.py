@@ -33,7 +33,7 @@ class ArpPacket:
 
 
 def build_probe(hardware: bytes, address: str) -> bytes:
-    """Build an ARP probe. Its sender address is zero, so it claims nothing (RFC 5227 section 1.1)."""
+    """Build an ARP probe, whose sender IP is 0.0.0.0 so that it updates no ARP cache (RFC 5227 section 1.1)."""
     return _build(ArpPacket(REQUEST, hardware, "0.0.0.0", bytes(6), address))  # noqa: S104 - no address, not all
 
 

@@ -207,7 +207,7 @@ class NetworkChangeSocket:
 
 
 def delete_address(interface_index: int, address: str, prefix_length: int) -> bool:
-    """Remove an address, as the sentinel does. Return True if the interface had the address. Raises OSError."""
+    """Remove an IP address from an interface. Return False if it was not there. Raises OSError."""
     with contextlib.closing(RouteSocket()) as route:
         return route.delete_address(InterfaceAddress(interface_index, address, prefix_length))
 
@@ -222,7 +222,7 @@ def links_and_addresses() -> tuple[list[Link], list[InterfaceAddress]] | None:
 
 
 def has_strict_rp_filter(interface: str) -> bool:
-    """Return True if rp_filter is 1. The kernel uses the higher one of the values for `all` and for the interface."""
+    """Return True if strict reverse path filtering (rp_filter=1) is in effect on the interface."""
     values = [0]
     for name in ("all", interface):
         with contextlib.suppress(OSError, ValueError):

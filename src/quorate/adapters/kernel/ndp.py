@@ -66,7 +66,6 @@ def _build(hardware: bytes, source: bytes, destination: bytes, body: bytes) -> b
 
 
 def _checksum(data: bytes) -> int:
-    """Return the internet checksum of `data` (RFC 1071)."""
     total: int = sum(struct.unpack(f">{len(data) // 2}H", data))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)

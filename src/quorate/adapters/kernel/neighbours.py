@@ -51,10 +51,9 @@ class _Protocol(Protocol):
 
 
 class Neighbours:
-    """Probes for IP addresses on this node's networks, and announces them.
+    """Detects IP address conflicts and announces addresses, with ARP or NDP. Use it from one event loop.
 
-    Use it from one event loop only. With `ignores_probes`, another machine's probe is not a conflict, so several nodes
-    can probe concurrently.
+    With `ignores_probes`, another machine's probe is not a conflict, so several nodes can probe concurrently.
     """
 
     def __init__(self, *, ignores_probes: bool = False) -> None:
@@ -64,10 +63,10 @@ class Neighbours:
     async def probe(
         self, interface_name: str, address: str, timeout_ms: int, ignored: Collection[str] = ()
     ) -> str | None:
-        """Return the MAC address of a machine that uses the address, or None after the timeout.
+        """Probe for an address conflict. Return the other machine's MAC address, or None after the timeout.
 
-        Return None immediately if the interface has no MAC address. Replies from the `ignored` MAC addresses do not
-        count. Raises OSError (no permission, no such interface).
+        Return None immediately if the interface has no MAC address. Replies from the `ignored` MAC addresses are
+        skipped. Raises OSError (no permission, no such interface).
         """
         loop = asyncio.get_running_loop()
         with self._socket(interface_name, address) as packets, packets.watch_claims(address, ignored) as claim:
@@ -111,7 +110,6 @@ class Neighbours:
 
     @contextmanager
     def _socket(self, interface_name: str, address: str) -> Iterator[_PacketSocket]:
-        """Yield the shared socket for this interface and address family. Raises OSError."""
         key: tuple[str, _Protocol] = (interface_name, ndp) if ":" in address else (interface_name, arp)
         packets = self._sockets.get(key)
         if packets is None or not packets.is_current():
@@ -132,8 +130,6 @@ class Neighbours:
 
 
 class _PacketSocket:
-    """A packet socket for ARP or NDP on one interface."""
-
     def __init__(self, interface_name: str, protocol: _Protocol, *, ignores_probes: bool) -> None:
         # Use protocol 0 until the bind. Otherwise the kernel would first attach the socket to all interfaces, and then
         # wait until it is detached again.

@@ -29,20 +29,18 @@ _RECEIVE_BYTES: Final = 1 << 16
 
 
 class GuardError(Exception):
-    """The base class of the errors that the address guard raises."""
+    """The base class of errors from the nftables filter that protects virtual IPs (the address guard)."""
 
 
 class GuardMissing(GuardError):
-    """Raised if a part of the address guard does not exist in the kernel."""
+    """Raised if an nftables table, set or element of the virtual IP filter does not exist."""
 
 
 class GuardRefused(GuardError):
-    """Raised if the kernel refuses a change of the address guard."""
+    """Raised if the kernel rejects an nftables change, for example for lack of permission."""
 
 
 class _FilterTable:
-    """An nftables table in the network namespace in which this object is created."""
-
     def __init__(self, table: str) -> None:
         """Open a netfilter netlink socket. Raises GuardRefused."""
         self._table = table
@@ -62,7 +60,7 @@ class _FilterTable:
             self._try_commit([rules.remove_message(self._table, family)])
 
     def _try_commit(self, entries: Iterable[rules.Entry]) -> bool:
-        """Commit a batch. Return False if it removes or replaces a missing element. Raises GuardRefused."""
+        """Commit an nftables batch. Return False if the kernel reports ENOENT. Raises GuardRefused."""
         try:
             self._commit(entries)
         except GuardMissing:
@@ -96,7 +94,7 @@ class _FilterTable:
 
 
 class AddressGuard(_FilterTable):
-    """Controls the address guard of the network namespace in which it is created."""
+    """Manages the nftables filter that blocks this node's virtual IPs unless its lease is valid."""
 
     def __init__(self, table: str = DEFAULT_TABLE) -> None:
         """Open a netfilter netlink socket. Raises GuardRefused."""
@@ -105,10 +103,7 @@ class AddressGuard(_FilterTable):
         """The nftables families that the guard covers. Without kernel support for ip6, IPv6 cannot be protected."""
 
     def install(self) -> None:
-        """Create the missing parts of the address guard.
-
-        Raises GuardRefused. If the guard already contains addresses and a lease, they are kept.
-        """
+        """Create the nftables tables, sets and rules, keeping existing addresses and lease. Raises GuardRefused."""
         self._commit(rules.install_messages(self._table, rules.FAMILIES_4))
         try:
             self._commit(rules.install_messages(self._table, (rules.FAMILY_IP6,)))
@@ -116,7 +111,7 @@ class AddressGuard(_FilterTable):
             self._families = rules.FAMILIES_4
 
     def renew(self, timeout_ms: int) -> None:
-        """Atomically unblock the guarded addresses for `timeout_ms` from now. Raises GuardMissing, GuardRefused."""
+        """Let traffic of the virtual IPs pass for the next `timeout_ms`. Raises GuardMissing, GuardRefused."""
         if timeout_ms <= 0:
             self.revoke()
             return
@@ -129,7 +124,7 @@ class AddressGuard(_FilterTable):
                 self._commit([rules.grant_message(self._table, family, timeout_ms)])
 
     def revoke(self) -> None:
-        """Block all guarded addresses immediately. Raises GuardMissing if there is no guard, GuardRefused."""
+        """Block all traffic of the virtual IPs immediately. Raises GuardMissing, GuardRefused."""
         missing = [
             family for family in self._families if not self._try_commit([rules.revoke_message(self._table, family)])
         ]
@@ -137,16 +132,16 @@ class AddressGuard(_FilterTable):
             self.list_protected()  # raises GuardMissing if the guard is missing, and not only its lease
 
     def protect(self, address: str) -> None:
-        """Guard an address, so that it is blocked without a lease. Raises GuardMissing, GuardRefused."""
+        """Filter an address, so that it is blocked while the node has no lease. Raises GuardMissing, GuardRefused."""
         self._commit([rules.protect_message(self._table, family, address) for family in rules.families_of(address)])
 
     def unprotect(self, address: str) -> None:
-        """Stop guarding an address. Idempotent. Remove the address from its interface first."""
+        """Remove an address from the nftables filter. Idempotent. Remove it from its interface first."""
         for family in rules.families_of(address):
             self._try_commit([rules.unprotect_message(self._table, family, address)])
 
     def list_protected(self) -> tuple[str, ...]:
-        """Return the addresses that the guard protects. Raises GuardMissing, GuardRefused."""
+        """Return the virtual IPs in the nftables filter. Raises GuardMissing, GuardRefused."""
         found: list[str] = []
         for family in set(self._families) - {rules.FAMILY_ARP}:  # `arp` guards the same addresses as `ip`
             for message in self._exchange(rules.dump_request(self._table, family), until_done=True):
@@ -161,7 +156,7 @@ class Isolation(_FilterTable):
     """Temporarily blocks all traffic from and to some addresses. The kernel lifts the block by timeout."""
 
     def block(self, addresses: Iterable[str], timeout_ms: int) -> None:
-        """Block the addresses for `timeout_ms` from now. Raises GuardRefused, and then blocks nothing."""
+        """Block all traffic from and to the addresses for `timeout_ms`. Atomic. Raises GuardRefused."""
         self.remove()
         known = list(addresses)
         entries: list[rules.Entry] = []

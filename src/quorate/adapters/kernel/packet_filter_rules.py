@@ -69,7 +69,7 @@ _CHAINS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One message of a batch."""
+    """One netlink message of an nftables batch."""
 
     family: int
     kind: int
@@ -94,7 +94,7 @@ def families_of(address: str) -> tuple[int, ...]:
 
 
 def install_messages(table: str, families: Iterable[int]) -> list[Entry]:
-    """Return the messages that install the address guard. Addresses that are already guarded stay guarded."""
+    """Return the nftables messages that install the virtual IP filter. Existing set elements are kept."""
     entries: list[Entry] = []
     for family in families:
         key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == FAMILY_IP6 else (_TYPE_IPV4_ADDRESS, 4)
@@ -132,26 +132,26 @@ def isolate_messages(table: str, family: int, addresses: Iterable[str], timeout_
 
 
 def remove_message(table: str, family: int) -> Entry:
-    """Return the message that deletes the address guard's table of one family with its content."""
+    """Return the nftables message that deletes a table and its content."""
     return Entry(family, _DELETE_TABLE, 0, text(1, table))
 
 
 def grant_message(table: str, family: int, timeout_ms: int) -> Entry:
-    """Return the message that unblocks the guarded addresses for `timeout_ms`."""
+    """Return the nftables message that lets traffic of the virtual IPs pass for `timeout_ms`."""
     body = _elements(table, LEASE, [_PROTOCOL[family]], timeout_ms)
     return Entry(family, _NEW_ELEMENT, netlink.CREATE, body)
 
 
 @functools.cache  # the message is part of every renewal
 def revoke_message(table: str, family: int) -> Entry:
-    """Return the message that immediately blocks all guarded addresses of a family."""
+    """Return the nftables message that immediately blocks all virtual IPs of an address family."""
     return Entry(family, _DELETE_ELEMENT, 0, _elements(table, LEASE, [_PROTOCOL[family]]))
 
 
 def renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list[Entry]:
-    """Return the messages that replace the `lease` element with one that expires in `timeout_ms`.
+    """Return the nftables messages that extend the time for which virtual IPs pass to `timeout_ms` from now.
 
-    Send them in one batch, so that every packet sees either the old element or the new one.
+    They replace the element of the `lease` set. Send them in one batch, so that no packet sees the set empty.
     """
     return [
         entry
@@ -161,17 +161,17 @@ def renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list
 
 
 def protect_message(table: str, family: int, address: str) -> Entry:
-    """Return the message that adds an address to the guarded addresses."""
+    """Return the nftables message that adds a virtual IP to the set that is blocked without a lease."""
     return Entry(family, _NEW_ELEMENT, netlink.CREATE, _elements(table, GUARDED, [netlink.address_bytes(address)]))
 
 
 def unprotect_message(table: str, family: int, address: str) -> Entry:
-    """Return the message that removes an address from the guarded addresses."""
+    """Return the nftables message that removes a virtual IP from the set that is blocked without a lease."""
     return Entry(family, _DELETE_ELEMENT, 0, _elements(table, GUARDED, [netlink.address_bytes(address)]))
 
 
 def dump_request(table: str, family: int) -> bytes:
-    """Return the request that dumps the guarded addresses of a family. It needs no batch."""
+    """Return the netlink request that lists the filtered virtual IPs of an address family."""
     kind = (_SUBSYSTEM << 8) | _GET_ELEMENT
     return _message(kind, netlink.REQUEST | netlink.DUMP, 1, family, text(1, table) + text(2, GUARDED))
 
@@ -221,10 +221,7 @@ def _drop_blocked(offset: int, length: int) -> list[bytes]:
 
 
 def _drop_without_lease(offset: int, length: int) -> list[bytes]:
-    """Return the rule that drops packets with a guarded address if there is no lease.
-
-    In the language of nftables, the rule is `<address at offset> @guarded meta protocol != @lease drop`.
-    """
+    """Return the nftables rule `<address at offset> @guarded meta protocol != @lease drop`."""
     return [
         _expression("payload", _number(1, 1), _number(2, 1), _number(3, offset), _number(4, length)),
         _expression("lookup", text(1, GUARDED), _number(2, 1)),

@@ -10,7 +10,6 @@ import struct
 from typing import Final
 
 REPEAT_S: Final = 0.5
-"""Retransmission interval, so that one lost packet is not a failure."""
 
 
 async def ping(address: str) -> None:

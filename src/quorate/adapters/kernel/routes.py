@@ -1,4 +1,4 @@
-"""Configure fabric addresses and their routes over raw netlink (design §3, fabric addresses).
+"""Configure fabric addresses (per-node IPs for etcd traffic) and their routes over netlink (design §3).
 
 This node's fabric address is on the loopback interface. Each other node's fabric address has one host route, which is
 replaced atomically. Standard library only: the sentinel loads this module.
@@ -30,7 +30,7 @@ _LOCAL, _ADDRESS_ATTRIBUTE = 2, 1
 
 
 class Routes:
-    """Changes addresses and routes in the network namespace in which it is created. All methods raise OSError."""
+    """Sets loopback addresses and host routes over netlink. All methods raise OSError."""
 
     def __init__(self) -> None:
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)

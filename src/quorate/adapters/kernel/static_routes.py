@@ -38,7 +38,7 @@ _HOP = struct.Struct("=HB")  # the beginning of struct rtnexthop: length and fla
 
 @dataclass(frozen=True, slots=True)
 class StaticRoute:
-    """A route as the body of the request that adds it. `source` is its preferred source address, or empty."""
+    """A saved static route: the body of its RTM_NEWROUTE request, and its preferred source address or ""."""
 
     request: bytes
     source: str

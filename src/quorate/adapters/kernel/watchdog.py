@@ -97,7 +97,7 @@ class DeviceWatchdog:
         os.write(self._device, b"\0")
 
     def disarm(self) -> None:
-        """Write V and close the device, also if a previous process armed it. Raises OSError."""
+        """Disarm the watchdog by a magic close, even if a previous process armed it. Raises OSError."""
         device = self._device if self._device >= 0 else os.open(self._path, os.O_WRONLY | os.O_CLOEXEC)
         self._device = -1
         try:

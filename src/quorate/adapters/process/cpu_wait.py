@@ -46,10 +46,9 @@ class CpuWait:
         """Total wait of all exited threads in seconds, as last sampled."""
 
     def total_s(self, now: float) -> float:
-        """Return the total seconds that the process's threads have waited until `now`.
+        """Return the total run-queue delay of the process's threads until `now`, in seconds.
 
-        Exited threads count too, so that the total never falls and hides other waits. Only threads that exited before
-        the first call are missing.
+        It includes threads that exited since the first call, so it never decreases.
         """
         try:
             threads = [int(name) for name in os.listdir(f"/proc/{self._pid}/task")]  # noqa: PTH208 - names alone

@@ -1,4 +1,4 @@
-"""The guard process, which kills a machine sandbox if its resource host dies (decision 0206).
+"""The guard process, which kills a cgroup-based sandbox if its resource host dies (decision 0206).
 
 The guard stays outside the sandbox's cgroup, and waits for EOF on a pipe that only the resource host holds open. Like
 the init process of other sandboxes, it is a few lines of Perl.

@@ -58,16 +58,16 @@ from quorate.wire.lease_page import LeaseReader
 LEASE_CHECK_S: Final = 1.0
 """Maximum seconds between two reads of the lease, which can be revoked early."""
 SLACK_S: Final = 0.01
-"""Seconds that the helper waits longer than the resource host itself before it kills all programs."""
+"""Extra seconds before the helper kills programs after lease expiry, so that the resource host acts first."""
 KILL_RETRY_S: Final = 0.2
 """Seconds between attempts to kill the sandboxes after the lease has expired."""
 _CHUNK_BYTES: Final = 65536
 
 
 def main() -> None:
-    """Serve requests until the host exits.
+    """Run the fork server: serve the resource host's requests until it exits.
 
-    The arguments are the socket descriptor, the host's PID, and the path of the lease page or `-`.
+    The arguments are the socket descriptor, the host's PID, and the path of the shared-memory lease file or `-`.
     """
     _lift_host_limits()
     control = socket.socket(fileno=int(sys.argv[2]))
@@ -104,7 +104,7 @@ class _Helper:
         self._sandboxes: dict[int, int] = {}
         """The pidfd of each sandbox's init process, by PID."""
         self._cgroups: dict[int, Path] = {}
-        """The cgroup of each machine sandbox, by its guard's pidfd."""
+        """The cgroup of each cgroup-based sandbox, by its guard process's pidfd."""
         self._outputs: dict[int, OutputWriter] = {}
         """Where the output of each program goes, by the descriptor from which the output is read."""
         self._losses_reported_s = 0.0
@@ -126,9 +126,9 @@ class _Helper:
                     self._forget_sandbox(descriptor)
 
     def _enforce_lease(self) -> float:
-        """Kill all sandboxes if the lease and its grace period have expired. Return seconds until the next check.
+        """Kill all sandboxes if the node's lease and grace period have expired. Return the time to the next check.
 
-        Normally the host stops its programs long before that.
+        This is a backstop: normally the resource host stops its programs long before.
         """
         if self._lease is None or not self._sandboxes:
             return PERIOD_S
@@ -197,7 +197,6 @@ class _Helper:
         self._poll.register(output, select.EPOLLIN)
 
     def _forward_output(self, descriptor: int) -> None:
-        """Forward pending output. On EOF, close its files."""
         try:
             data = os.read(descriptor, _CHUNK_BYTES)
         except BlockingIOError:

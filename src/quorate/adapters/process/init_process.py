@@ -45,11 +45,10 @@ def namespace_flags() -> int:
 
 
 def fork_init_process(flags: int, cgroup: str, wake: int, status: int) -> None:
-    """Fork the init process of a new sandbox, with the namespace flags `flags`.
+    """Fork the init process (PID 1) of a new sandbox, with the CLONE_NEW* `flags`.
 
-    Given a `cgroup` directory, the process is instead the guard of a machine sandbox (`guard_process`). `wake`
-    becomes its stdin, and `status` its stdout. It writes a line with its PID (0 if the fork failed), and then `ready`
-    or an error message.
+    With `cgroup`, fork the guard process of that cgroup instead (`guard_process`). `wake` becomes its stdin, and
+    `status` its stdout. It writes a line with its PID (0 if the fork failed), and then `ready` or an error message.
     """
     user, group = os.geteuid(), os.getegid()
     try:

@@ -88,9 +88,9 @@ def create_timerfd(after_s: float) -> int:
 
 @contextlib.contextmanager
 def kill_deadline(boot_time_s: float) -> Iterator[None]:
-    """Have the kernel send SIGKILL if this process is still in the block at this CLOCK_BOOTTIME time.
+    """Have the kernel SIGKILL this process if it is still in the `with` block at `boot_time_s` (CLOCK_BOOTTIME).
 
-    So nothing in the block can run late, even if the process is stopped in between.
+    So nothing in the block can run late, even if the process is suspended in between.
     """
     event = (ctypes.c_int * 16)(0, 0, signal.SIGKILL)  # struct sigevent: a value of 8 bytes, the signal, SIGEV_SIGNAL
     timer_id = ctypes.c_void_p()

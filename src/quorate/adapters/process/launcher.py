@@ -52,10 +52,9 @@ CALL_OUTPUT_LIMIT_BYTES: Final = 100_000
 
 
 class LaunchSpec(LocalValue, kw_only=True):
-    """A program to start, with its settings.
+    """The command line, environment and limits with which to start a program.
 
-    The program gets only the variables in `environment`. If `user` is empty, the program runs as the user of the
-    resource host.
+    The program inherits no environment variables. If `user` is empty, it runs as the resource host's user.
     """
 
     arguments: tuple[str, ...]
@@ -151,16 +150,15 @@ class SandboxedProcess:
 
 
 class Launcher:
-    """Starts programs for one resource host, through its process helpers.
+    """Starts a resource host's programs in sandboxes, through small fork servers (the helpers).
 
     Create it in the main thread: the kernel kills the helpers and all sandboxes when the creating thread exits.
     """
 
     def __init__(self, lease: Path | None = None, spare_ttl_s: float = SPARE_TTL_S) -> None:
-        """Start the process helper.
+        """Start the fork server. It kills all programs if the lease in the shared-memory file `lease` expires.
 
-        `lease` is the path of the node's lease page; the helper kills all programs that outlive its deadline. Unused
-        spare sandboxes are discarded after `spare_ttl_s`.
+        Unused spare sandboxes are discarded after `spare_ttl_s`.
         """
         self._sandboxes: set[Sandbox] = set()
         self._kind = WeakSandbox if has_weak_isolation(quorate_environment()) else Sandbox
@@ -174,14 +172,13 @@ class Launcher:
         self._helper = Helper(lease, self._hand_over)
 
     def _hand_over(self) -> None:
-        """Register all sandboxes and outputs with a restarted helper."""
         for sandbox in self._sandboxes:
             sandbox.adopt()
         for output in self._outputs[""]:
             output.send_to(self._helper)
 
     def close(self) -> None:
-        """Kill all programs and helpers."""
+        """Kill all programs and the fork servers that started them."""
         for spare in self._spares.values():
             if spare.done():
                 _kill_spare(spare)
@@ -220,7 +217,6 @@ class Launcher:
         sandbox.ended.add_done_callback(lambda _: self._sandboxes.discard(sandbox))
 
     async def _spare_or_new(self) -> Sandbox:
-        """Return a spare sandbox, or create one. Raises LaunchFailed."""
         while self._spares:
             ready = (resource for resource, spare in self._spares.items() if spare.done())
             spare = self._spares.pop(next(ready, next(iter(self._spares))))
@@ -328,7 +324,6 @@ class Launcher:
 
 
 async def _await_registration(sandbox: Sandbox, registration: Awaitable[None]) -> Sandbox:
-    """Await the registration of a sandbox, and kill the sandbox if it fails."""
     try:
         await registration
     except BaseException:
@@ -345,7 +340,7 @@ def _kill_spare(spare: asyncio.Task[Sandbox]) -> None:
 
 
 def _request(launch: LaunchSpec) -> StartProgram:
-    """Return the request to start a program. Raises LaunchFailed if it is too large for one packet."""
+    """Raises LaunchFailed if the request is too large for one packet."""
     request = StartProgram(
         sandbox=0,
         arguments=list(launch.arguments),

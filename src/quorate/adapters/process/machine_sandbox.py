@@ -2,8 +2,8 @@
 
 They share the machine's PIDs, so PID files are valid, and agents and checks can see other processes.
 
-The kernel does not kill a cgroup by itself. Any one of these does: the resource host, its process helper, the sentinel,
-the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
+The kernel never kills a cgroup automatically. Any one of these does: the resource host, its process helper, the
+sentinel, the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
 `resource_host.facilities.sandbox_cgroup` verifies the last.
 """
 
@@ -41,7 +41,7 @@ MAX_POLL_S: Final = 0.1
 
 
 class MachineSandbox(Sandbox):
-    """A running machine sandbox, created by `open_machine_sandbox`. `pid` is its guard's PID."""
+    """A sandbox that is a cgroup instead of a PID namespace. `pid` is the process that kills it if orphaned."""
 
     def __init__(self, helper: Helper, pid: int, guard_input: int, directory: Path) -> None:
         self._events = os.open(directory / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)
@@ -107,7 +107,7 @@ class MachineSandbox(Sandbox):
         self._report_if_empty()
 
     def _end(self) -> None:
-        """Kill all processes, because the guard has exited."""
+        """Kill the cgroup's processes and remove it, after the guard process has exited."""
         loop = asyncio.get_running_loop()
         if not self.running:
             return
@@ -130,7 +130,7 @@ class MachineSandbox(Sandbox):
 
 
 async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
-    """Create a cgroup below `parent`, and its guard process. Raises LaunchFailed."""
+    """Create a sandbox in a new cgroup below `parent`, without a PID namespace. Raises LaunchFailed."""
     directory = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
 
     def create(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:

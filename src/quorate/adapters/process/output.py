@@ -101,7 +101,7 @@ class OutputWriter:
             self._dropped_bytes = 0
 
     def close(self) -> None:
-        """Report the output that was dropped last, and close the file and the pipe."""
+        """Flush pending output, report any dropped bytes, and close the log file and the pipe."""
         rest = self._line + self._stream.feed(b"", is_last=True)
         self._write(rest[:LINE_LIMIT_BYTES] if self._needs_lines else rest)
         self.report_loss()
@@ -144,7 +144,7 @@ class OutputWriter:
 
     @contextlib.contextmanager
     def _open_location(self) -> Iterator[FileLocation]:
-        """Locate the log file, acting as a user who may write to its directory for the `with` block."""
+        """Yield the log file's location. If its directory is not root-controlled, impersonate the program's user."""
         if self._account is None or self._is_guarded():
             with locate_file(self._path) as location:
                 yield location

@@ -87,7 +87,7 @@ class LineBuffer:
 
 
 async def read_until(descriptor: int, ending: bytes) -> bytes:
-    """Read a pipe until the data end with `ending`, or until EOF. The pipe stays open."""
+    """Read from a pipe up to the terminator `ending`, or until EOF. The pipe stays open."""
     loop = asyncio.get_running_loop()
     data, readable = b"", asyncio.Event()
     os.set_blocking(descriptor, False)

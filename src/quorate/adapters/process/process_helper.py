@@ -38,7 +38,7 @@ def wait_for_exit(handle: int) -> bool:
 
 
 class Helper:
-    """A supervised helper process, which is restarted whenever it exits.
+    """A resource host's fork server process (the helper), which is restarted whenever it exits.
 
     Use it in the main thread: the kernel kills the helper when the thread that spawned it exits.
     """
@@ -114,7 +114,7 @@ class Helper:
         os.close(self._handle)
 
     def close(self) -> None:
-        """Kill the helper."""
+        """Kill the helper process, and drop the unsent requests."""
         if self._restart_timer is not None:
             self._restart_timer.cancel()
         else:

@@ -17,7 +17,7 @@ from quorate.adapters.process.requests import ReadOutput, secrets_file
 
 
 class ProgramOutput:
-    """Hands one program's output to a helper, and receives the lines for the cluster log from it."""
+    """Passes a program's output pipe to the process helper, which returns the lines for the cluster log."""
 
     def __init__(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
@@ -31,7 +31,7 @@ class ProgramOutput:
         """Done when the whole output has reached its log, or after `close`."""
 
     def send_to(self, helper: Helper) -> None:
-        """Let this helper read the output from now on."""
+        """Pass the program's output pipe to `helper`, which reads it from now on."""
         if self.ended.done():
             return
         if self._log is not None:
@@ -43,7 +43,7 @@ class ProgramOutput:
         self._log.ended.add_done_callback(lambda _: self._check_end())
 
     def _check_end(self) -> None:
-        """Close on EOF of the output. Without EOF, the helper has exited, and the next one continues reading."""
+        """Close if the program's pipe is at EOF. Otherwise the helper has exited, and its successor reads on."""
         if self.ended.done():
             return
         poll = select.poll()

@@ -34,7 +34,7 @@ _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal
 
 @dataclass(frozen=True, slots=True)
 class SandboxNamespaces:
-    """Enters the namespaces of one resource host's sandboxes."""
+    """The namespace settings of a resource host's sandboxes, for forking processes into them."""
 
     flags: int
     """The CLONE_NEW* flags of each sandbox."""
@@ -76,7 +76,6 @@ class SandboxNamespaces:
 
 
 def _run_and_exit(action: Callable[[], object], report: Callable[[OSError], object]) -> NoReturn:
-    """Call `action` in a forked child, and exit."""
     gc.disable()  # avoid copy-on-write of memory shared with the helper
     try:
         action()
@@ -107,7 +106,7 @@ def start_program(
 def start_program_on_machine(
     request: StartProgram, namespaces: SandboxNamespaces, guard: int, status: int, report: int, output: int
 ) -> None:
-    """Start a program in the machine sandbox with the pidfd `guard`. Raises OSError.
+    """Start a program in a cgroup-based sandbox, whose guard process has the pidfd `guard`. Raises OSError.
 
     The program's parent stays outside the sandbox, and writes the PID and exit status to `status`. `report` works as in
     `start_program`.
@@ -131,7 +130,10 @@ def start_program_on_machine(
 def start_program_below_subreaper(
     request: StartProgram, init_process: int, status: int, report: int, output: int
 ) -> None:
-    """Start a program in a weak sandbox, as `start_program_on_machine` does in a machine sandbox. Raises OSError."""
+    """Start a program as the child of a new subreaper, in a sandbox without namespaces. Raises OSError.
+
+    `status` and `report` work as in `start_program_on_machine`.
+    """
 
     def fork_and_reap() -> None:
         os.setsid()
@@ -152,7 +154,7 @@ def start_program_below_subreaper(
 
 
 def _die_with(parent: int) -> None:
-    """Let the kernel kill this process when this parent exits. Do nothing for 0."""
+    """Have the kernel kill this process when `parent` exits. Do nothing if `parent` is 0."""
     if parent:
         kernel.set_parent_death_signal(signal.SIGKILL)
         if os.getppid() != parent:
@@ -160,7 +162,7 @@ def _die_with(parent: int) -> None:
 
 
 def _close_all_but(*kept: int) -> None:
-    """Close all descriptors except 0, 1, 2 and these."""
+    """Close all file descriptors except 0, 1, 2 and `kept`."""
     first = 3
     for descriptor in (*sorted(kept), os.sysconf("SC_OPEN_MAX")):
         os.closerange(first, descriptor)
@@ -178,7 +180,7 @@ def send_signals(request: SendSignals, namespaces: SandboxNamespaces, init_proce
 
 
 def _exec_program(request: StartProgram, wake: int | None, report: int, output: int, dies_with: int = 0) -> NoReturn:
-    """Set up this process and exec the program. If a step fails, report the step and the reason."""
+    """Set up this process and exec the program. On failure, write the operation and the error to `report`."""
     step = ""
 
     def do_step(name: str, action: Callable[[], object]) -> None:

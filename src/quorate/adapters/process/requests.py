@@ -23,7 +23,7 @@ CGROUP_VARIABLE: Final = "QUORATE_HELPER_GROUP"
 
 @dataclass(frozen=True, slots=True)
 class OpenSandbox:
-    """Create the init process of a new sandbox. Descriptors: its stdin and stdout."""
+    """A request to fork the init process of a new sandbox. Attached descriptors: its stdin and stdout."""
 
     control_group: str = ""
     """The cgroup directory of a machine sandbox. The new process is then its guard."""
@@ -31,7 +31,7 @@ class OpenSandbox:
 
 @dataclass(frozen=True, slots=True)
 class AdoptSandbox:
-    """Start watching a sandbox and accepting requests for it. Descriptor: the pidfd of its init process."""
+    """A request that the process helper manage an existing sandbox. Attached: the pidfd of its init process."""
 
     sandbox: int
     control_group: str = ""
@@ -40,10 +40,10 @@ class AdoptSandbox:
 
 @dataclass(frozen=True, slots=True)
 class StartProgram:
-    """Start a program in a sandbox.
+    """A request to start a program in a sandbox.
 
-    Descriptors: init's stdin, the pipe for the start report, and the program's output. In a machine sandbox, the first
-    one is the pipe for the exit status.
+    Attached descriptors: init's stdin (in a cgroup-based sandbox, the pipe for the exit status), the pipe for the PID
+    or start error, and the program's output.
     """
 
     sandbox: int
@@ -86,13 +86,13 @@ _KINDS: Final = {kind.__name__: kind for kind in (OpenSandbox, AdoptSandbox, Sta
 
 
 def encode(request: Request) -> bytes:
-    """Return a request as a packet."""
+    """Serialize a request to the process helper as one JSON packet."""
     content = {name: getattr(request, name) for name in request.__slots__}  # `asdict` takes ten times as long
     return json.dumps([type(request).__name__, content]).encode()
 
 
 def decode(packet: bytes) -> Request:
-    """Return the request in a packet."""
+    """Parse a JSON packet into a request to the process helper."""
     kind, fields = json.loads(packet)
     return _KINDS[kind](**fields)
 

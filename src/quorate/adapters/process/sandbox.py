@@ -30,7 +30,7 @@ class LaunchFailed(Exception):
 
 
 class Sandbox:
-    """A running sandbox, created by `open_sandbox`."""
+    """A PID namespace that holds the processes of one resource. Create it with `open_sandbox`."""
 
     def __init__(self, helper: Helper, pid: int, wake: int, status: int) -> None:
         self.pid = pid
@@ -64,14 +64,14 @@ class Sandbox:
         return self._no_process and not self._starting and not self._programs
 
     def contains(self, pid: int) -> bool:
-        """Return True if a process of the machine runs in this sandbox."""
+        """Return True if the process `pid`, as numbered outside the sandbox, runs in this sandbox."""
         try:
             return os.path.samefile(f"/proc/{pid}/ns/pid", f"/proc/{self.pid}/ns/pid")  # noqa: PTH121 - Path is slow
         except OSError:
             return False
 
     def adopt(self) -> None:
-        """Register this sandbox with the helper. Repeat it after the helper restarts."""
+        """Register this sandbox with the process helper (the fork server). Repeat it after the helper restarts."""
         self._helper.send(AdoptSandbox(self.pid), (os.dup(self._handle),))
 
     async def start(self, program: StartProgram, output: int) -> tuple[int, asyncio.Future[int | None]]:
@@ -126,7 +126,7 @@ class Sandbox:
             self._report_if_empty()
 
     def send_signals(self, target: int, *signals: int) -> None:
-        """Send signals to processes of the sandbox. `target` is the first argument of kill(2) there."""
+        """Signal processes of the sandbox. `target` is the `pid` argument of kill(2), as seen inside it."""
         if self.running:
             self._helper.send(SendSignals(self.pid, target, list(signals)), ())
 

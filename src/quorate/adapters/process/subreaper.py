@@ -1,4 +1,4 @@
-"""The parent of one program in a weak sandbox, which emulates a PID namespace (decision 0307).
+"""A subreaper that emulates a PID namespace for one program, where none can be created (decision 0307).
 
 As a subreaper (prctl(2)), it inherits every orphan of the program, even a daemon in a new session. It kills them all
 when the sandbox's init process exits, and exits when it has no child left.
@@ -30,7 +30,7 @@ def has_sandbox_exited() -> bool:
 
 
 def execute() -> NoReturn:
-    """Exec `main` with an empty environment, so that the lab does not kill this process with its node."""
+    """Exec this module's `main` with an empty environment, so that it survives when the lab kills its node."""
     sources = str(Path(__file__).resolve().parents[3])
     libraries = {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}
     os.execve(sys.executable, [sys.executable, "-I", "-S", "-c", _CODE, sources], libraries)  # noqa: S606 - no shell

@@ -20,7 +20,7 @@ from quorate.runtime.overriding import override
 
 
 class WeakSandbox(Sandbox):
-    """A running weak sandbox. Its init process has no children: its exit only tells the subreapers to kill."""
+    """A sandbox without namespaces or cgroups. Subreapers kill its programs when its init process exits."""
 
     def __init__(self, helper: Helper, pid: int, first_input: int, first_output: int) -> None:
         os.close(first_output)
@@ -86,7 +86,7 @@ class WeakSandbox(Sandbox):
 
     @override
     def _end(self) -> None:
-        """Report the exit only when no subreaper is left. One that registers later starts no program."""
+        """Finish only when all subreapers have exited. One that registers later starts no program."""
         asyncio.get_running_loop().remove_reader(self._handle)
         self._is_ending = True
         self._status.drain()

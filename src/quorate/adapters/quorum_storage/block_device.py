@@ -38,11 +38,11 @@ START_MODULUS: Final = 1 << 12
 
 
 class ClaimKey(LocalValue):
-    """A claim encoded as a 64-bit reservation key, which shows which node controls the storage.
+    """A 64-bit SCSI reservation key, which shows which node holds the quorum disk.
 
-    It has 16 bits for the cluster, 20 for the node, 12 for the claim and 16 for the renewal counter, which wraps after
-    some hours. Node numbers are never reused, so they can far exceed the node count. They start at 1: node 0 means that
-    the holder has released control.
+    It has 16 bits for the cluster, 20 for the node, 12 for a random claim ID (`start`) and 16 for the renewal counter,
+    which wraps after some hours. Node numbers are never reused, so they can far exceed the node count. They start at 1:
+    node 0 means that the holder has released the disk.
     """
 
     cluster: int
@@ -65,7 +65,7 @@ class ClaimKey(LocalValue):
         return ClaimKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWAL_MODULUS)
 
     def yielded(self) -> ClaimKey:
-        """Return the key that marks this claim as released. It is never 0, which would mean *no key*."""
+        """Return the reservation key that marks the disk as released. It is never 0, which means no key."""
         return ClaimKey(self.cluster, 0, self.start, self.renewal or 1)
 
     def is_same_claim(self, other: ClaimKey) -> bool:
@@ -79,11 +79,11 @@ def cluster_tag(cluster: str) -> int:
 
 
 class Medium(Protocol):
-    """The file system on the device. All methods may block, and may raise OSError."""
+    """The file system on the quorum disk. All methods may block, and may raise OSError."""
 
     @property
     def descriptors(self) -> tuple[int, ...]:
-        """The descriptors that keep the file system mounted. The tuple is empty if it is not mounted."""
+        """The file descriptors that keep the file system mounted; empty if it is not mounted."""
         ...
 
     def problems(self) -> tuple[Problem, ...]:
@@ -91,7 +91,7 @@ class Medium(Protocol):
         ...
 
     def require_unused(self) -> None:
-        """Raise OSError if anything on this machine uses the device, such as the mount of a previous claim."""
+        """Raise OSError if anything on this machine uses the device, such as a leftover mount."""
         ...
 
     def attach(self) -> str:
@@ -99,23 +99,23 @@ class Medium(Protocol):
         ...
 
     def detach(self, *, may_write: bool) -> None:
-        """Unmount the file system, if it is mounted. Without `may_write`, shut it down first."""
+        """Unmount the file system, if it is mounted. Without `may_write`, discard its unwritten data."""
         ...
 
     def read_progress(self) -> bytes:
-        """Return the record of the member's progress. The result is empty if there is no record."""
+        """Return the stored record of the etcd member's Raft term and index, or b"" if there is none."""
         ...
 
     def write_progress(self, block: bytes) -> None:
-        """Replace the etcd member's progress record, and flush it to the device."""
+        """Replace the stored record of the etcd member's Raft term and index, and flush it to the device."""
         ...
 
 
 class BlockDevice:
-    """Implements `QuorumStorage` on a shared block device.
+    """Implements `QuorumStorage` on a shared block device, with SCSI-3 persistent reservations.
 
-    `evidence` returns neither the cluster nor the progress of a claim. `claim` checks both after it has mounted the
-    file system.
+    The cluster ID and the Raft position are in the file system, so `evidence` lacks them. `claim` checks both after
+    mounting.
     """
 
     lock_ends_with_holder = False
@@ -132,9 +132,9 @@ class BlockDevice:
         return await self.worker.run(self._check)
 
     async def evidence(self) -> ClaimEvidence:
-        """Return which node holds the reservation, and its renewal counter.
+        """Return which node holds the SCSI reservation, and its renewal counter.
 
-        Raises StorageLost, also if something else on this node uses the device, because the node could not take over.
+        Raises StorageLost, even if the device is only busy on this node, because that would prevent a takeover.
         """
 
         def probe() -> ClaimKey | None:
@@ -152,7 +152,7 @@ class BlockDevice:
     async def claim(
         self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
     ) -> DeviceControl:
-        """Register a key, take or preempt the reservation, then mount the file system and check its claim.
+        """Take or preempt the SCSI reservation, mount the disk, and check that its data is ours and current.
 
         Raises ClaimRefused and StorageLost.
         """
@@ -196,7 +196,6 @@ class BlockDevice:
         return self.medium.problems()
 
     def _read_reservation(self) -> ClaimKey | None:
-        """Return the key that holds the reservation."""
         with self._reservations() as reservations:
             key = reservations.reservation().key
         return ClaimKey.from_number(key) if key else None
@@ -209,7 +208,7 @@ class BlockDevice:
             raise ClaimRefused(error("quorum_storage_held", holder="another node")) from problem
 
     def _mount(self, key: ClaimKey) -> tuple[ClaimKey, str]:
-        """Mount the file system while renewing the key. Return the last key and the root directory."""
+        """Mount the file system while renewing the reservation key. Return the latest key and the root directory."""
         with concurrent.futures.ThreadPoolExecutor(1) as pool:  # noqa: TID251 - this is the thread of the storage
             mounting = pool.submit(self.medium.attach)
             while not concurrent.futures.wait([mounting], self._renewal_s).done:
@@ -234,12 +233,12 @@ class BlockDevice:
         return claim
 
     def renew_key(self, key: ClaimKey) -> None:
-        """Register the next key. Raises Conflict if another node has preempted the current one."""
+        """Increment the counter in this node's reservation key. Raises Conflict if the key was preempted."""
         with self._reservations() as reservations:
             reservations.renew(key.number, key.renewed().number)
 
     def release_control(self, key: ClaimKey, *, permanently: bool) -> None:
-        """Unmount. If this claim still holds the reservation, let other nodes take it immediately.
+        """Unmount the quorum disk. If `key` still holds the reservation, let other nodes take it immediately.
 
         The current key is read from the device, because a renewal may have arrived after its timeout.
         """
@@ -259,7 +258,7 @@ class BlockDevice:
 
 
 class DeviceControl:
-    """Implements `Control` for a node that holds the reservation of the device."""
+    """The handle of a quorum disk whose SCSI reservation this node holds. Implements `Control`."""
 
     def __init__(self, device: BlockDevice, key: ClaimKey, claim: Claim, directory: str) -> None:
         self._device = device
@@ -270,7 +269,7 @@ class DeviceControl:
         self.data_dir = f"{directory}/member"
 
     async def renew(self, progress: Progress) -> None:
-        """Increment the renewal counter, and write the member's progress if it advanced. Raises StorageLost."""
+        """Renew the reservation key, and store the etcd member's Raft position if it advanced. Raises StorageLost."""
         if self._lost:
             raise StorageLost("this node does not control the quorum storage any more")
         last_progress = max(progress, self.claim.progress)
@@ -310,7 +309,7 @@ class DeviceControl:
 
 
 def _parse_record(block: bytes) -> tuple[Claim, bool] | None:
-    """Parse a progress record. Return None if there is none. Raises ClaimRefused if it is corrupt."""
+    """Return None if the block was never written. Raises ClaimRefused if it is corrupt."""
     try:
         return claim_block.decode(block)
     except claim_block.BadBlock as problem:

@@ -1,7 +1,7 @@
-"""Serialize a claim on the quorum storage as one block, which is overwritten in place.
+"""Serialize the record of which node holds the quorum storage (its claim) as one disk sector.
 
-The block is one sector, so the write is normally atomic. On some storage a reader can see a torn write, which fails the
-checksum. If a second read fails too, the block is corrupt.
+The sector is overwritten in place, which is normally atomic. On some storage a reader can see a torn write, which fails
+the checksum. If a second read fails too, the block is corrupt.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ _VERSION: Final = 1
 
 
 class BadBlock(Exception):
-    """Raised if a block does not contain a complete record of a claim."""
+    """Raised if the block that records the holder of the quorum storage is corrupt or has an unknown version."""
 
 
 def encode(claim: Claim, *, yielded: bool) -> bytes:
-    """Return a claim as one block of bytes. Raises ValueError if the cluster's id is too long for the block."""
+    """Serialize a node's claim on the quorum storage as a checksummed block. Raises ValueError if too large."""
     body = json.dumps(
         [
             *(_VERSION, claim.cluster, claim.node, claim.start, claim.renewal),
@@ -37,7 +37,7 @@ def encode(claim: Claim, *, yielded: bool) -> bytes:
 
 
 def decode(block: bytes) -> tuple[Claim, bool] | None:
-    """Return the claim in a block, and True if its node has given up control.
+    """Parse a claim on the quorum storage. Return it, and whether its node has released the storage.
 
     Return None if the block was never written. Raises BadBlock.
     """

@@ -43,7 +43,7 @@ class Directory:
     """Implements `QuorumStorage` in a directory."""
 
     def __init__(self, path: Path, *, timeout_s: float, find_mount: Callable[[Path], Mount] = mount_of) -> None:
-        """The storage at `path` counts as lost if it does not respond within `timeout_s`."""
+        """Use the directory `path`. An operation that takes longer than `timeout_s` raises StorageLost."""
         self.path = path
         self._find_mount = find_mount
         self.worker = Worker(str(path), timeout_s)
@@ -58,13 +58,16 @@ class Directory:
         return await self.worker.run(self._check)
 
     async def evidence(self) -> ClaimEvidence:
-        """Return the current claim, and whether the lock is held. Raises StorageLost."""
+        """Return which node has claimed the quorum directory, and whether it is locked. Raises StorageLost."""
         return await self.worker.run(self._evidence)
 
     async def claim(
         self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
     ) -> DirectoryControl:
-        """Take the lock, check the storage, and write the claim. Raises ClaimRefused and StorageLost."""
+        """Lock the quorum directory, check its data, and record this node as its holder.
+
+        Raises ClaimRefused and StorageLost.
+        """
         wanted = Claim(cluster, node, secrets.token_hex(8), 0, Progress())
         taken: list[int] = []
 
@@ -175,9 +178,9 @@ class Directory:
         return None
 
     def read_claim(self) -> tuple[Claim, bool] | None:
-        """Return the claim on the storage, and True if its node has given up control.
+        """Read the claim file. Return the holder's claim, and whether it has released the quorum storage.
 
-        Return None if the storage has no claim. Raises OSError and BadBlock.
+        Return None if there is no claim. Raises OSError and BadBlock.
         """
         for attempt in range(READ_ATTEMPTS):
             try:
@@ -192,9 +195,9 @@ class Directory:
         return None
 
     def write_claim(self, claim: Claim, *, yielded: bool, is_first: bool = False) -> None:
-        """Write a claim and flush it. Raises OSError.
+        """Write and fsync the file that records the holder of the quorum storage. Raises OSError.
 
-        Only the first claim creates the file, because an unmount can leave an empty directory at any time.
+        It is created only with `is_first`, because an unmount can leave an empty directory at any time.
         """
         flags = os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC | (os.O_CREAT if is_first else 0)
         descriptor = os.open(self.path / "claim", flags, 0o600)
@@ -206,7 +209,7 @@ class Directory:
 
 
 class DirectoryControl:
-    """Implements `Control` for a node that has the lock of the storage."""
+    """The handle of a quorum directory whose lock this node holds. Implements `Control`."""
 
     def __init__(self, storage: Directory, claim: Claim, lock: int) -> None:
         self._storage = storage
@@ -217,11 +220,11 @@ class DirectoryControl:
 
     @property
     def descriptors(self) -> tuple[int, ...]:
-        """The descriptor of the lock. The tuple is empty after this node has given up control."""
+        """The lock's file descriptor, or an empty tuple after the lock was released."""
         return (self._lock,) if self._lock >= 0 else ()
 
     async def renew(self, progress: Progress) -> None:
-        """Increment the claim's renewal counter, to keep control. Raises StorageLost."""
+        """Increment the renewal counter in the claim file, so that no other node takes over. Raises StorageLost."""
         renewed = replace(self.claim, renewal=self.claim.renewal + 1, progress=max(progress, self.claim.progress))
         await self._write(renewed, yielded=False)
         self.claim = renewed
@@ -243,7 +246,7 @@ class DirectoryControl:
         return await storage.worker.run(probe)
 
     async def give_up(self, *, permanently: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
-        """Mark the claim as yielded, if the storage is writable, and release the lock."""
+        """Record in the claim file, if possible, that this node has released the storage, and unlock it."""
         with contextlib.suppress(StorageLost):
             await self._write(self.claim, yielded=True)
         self._lost = True

@@ -22,7 +22,7 @@ PROGRESS_FILE: Final = "quorate-progress"
 
 
 class DiskFileSystem:
-    """Implements `Medium` with the kernel's mounts, which need root. The progress is recorded in a file."""
+    """The file system of a quorum disk, as a detached mount, which needs root. Implements `Medium`."""
 
     def __init__(self, device: Path) -> None:
         self._device = str(device)
@@ -55,7 +55,7 @@ class DiskFileSystem:
         return str(self._root())
 
     def detach(self, *, may_write: bool) -> None:
-        """Unmount the file system, if it is mounted. Without `may_write`, shut it down first."""
+        """Unmount the file system, if it is mounted. Without `may_write`, discard its unwritten data."""
         if not self.descriptors:
             return
         if not may_write:
@@ -69,12 +69,12 @@ class DiskFileSystem:
         os.close(mount)
 
     def read_progress(self) -> bytes:
-        """Return the record of the member's progress. The result is empty if there is no record. Raises OSError."""
+        """Return the stored record of the etcd member's Raft term and index, or b"" if none. Raises OSError."""
         path = self._root() / PROGRESS_FILE
         return path.read_bytes() if path.exists() else b""
 
     def write_progress(self, block: bytes) -> None:
-        """Replace the record of the member's progress, and flush it to the device. Raises OSError."""
+        """Replace and fsync the record of the etcd member's Raft term and index. Raises OSError."""
         is_first = not (self._root() / PROGRESS_FILE).exists()
         (self._root() / "member").mkdir(mode=0o700, exist_ok=True)
         descriptor = os.open(self._root() / PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -92,7 +92,6 @@ class DiskFileSystem:
         return Path(f"/proc/self/fd/{self.descriptors[0]}")
 
     def _kind(self) -> str:
-        """Return the type of the file system that the device has now, or "" if it has none."""
         return read_tag(self._device, "TYPE")
 
     def _mount_points(self) -> str:

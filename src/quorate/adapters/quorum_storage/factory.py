@@ -1,4 +1,4 @@
-"""Create the adapter for the quorum storage that is configured."""
+"""Create the adapter for the configured quorum storage."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from quorate.ports.quorum_storage import QuorumStorage
 
 
 def open_storage(kind: Literal["directory", "block_device"], path: Path, *, timeout_s: float) -> QuorumStorage:
-    """Return the quorum storage at `path`. It counts as lost if it does not respond within `timeout_s`."""
+    """Return the adapter for the quorum storage at `path`. Operations raise StorageLost after `timeout_s`."""
     match kind:
         case "directory":
             return Directory(path, timeout_s=timeout_s)

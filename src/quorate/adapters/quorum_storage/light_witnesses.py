@@ -1,4 +1,4 @@
-"""Create the adapter for the light witness that is configured."""
+"""Create the adapter for the configured light witness: a tie-breaker record on a share or object store."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ T = TypeVar("T")
 def open_light_witness(
     kind: LightKind, path: str, cluster: str, *, credentials: Path, timeout_s: float
 ) -> LightWitness:
-    """Return the cluster's light witness at `path`, without contacting it. Raises Refused with all problems.
+    """Return the adapter for a file share, S3 or Azure witness, without contacting it. Raises Refused.
 
-    `credentials` is the path of this node's light-witness.toml, which a share does not need. The witness counts as lost
-    if it does not respond within `timeout_s`.
+    `credentials` is the path of this node's light-witness.toml, which a share does not need. Operations raise
+    WitnessLost after `timeout_s`.
     """
     problems: list[Problem] = []
     address = _collect_problems(problems, lambda: parse_light_address(kind, path))

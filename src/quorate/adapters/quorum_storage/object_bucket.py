@@ -81,10 +81,7 @@ class Bucket:
         return f"{self._address.prefix}/{name}" if self._address.prefix else name
 
     async def get(self, name: str) -> StoredObject | None:
-        """Return the object, or None if it certainly does not exist.
-
-        If the bucket itself is missing, an error is raised.
-        """
+        """Return an object, or None if it does not exist. A missing bucket raises an error."""
         return await self._run(lambda opened: self._get(opened, name))
 
     async def put(self, name: str, content: bytes, *, replaces: str | None) -> str | None:
@@ -99,7 +96,7 @@ class Bucket:
         await self._run(lambda opened: self._remove(opened, name))
 
     async def _run(self, request: Callable[[ObjectStoreClient], T]) -> T:
-        """Run a request in a thread, and wait at most `timeout_s`. obstore's own timeout aborts a slower one."""
+        """Run a request in a thread, with a timeout. A thread that overruns it is ended by obstore's timeout."""
         try:
             async with asyncio.timeout(self._timeout_s):
                 with use_pool(self._pool):

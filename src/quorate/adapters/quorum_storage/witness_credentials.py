@@ -32,7 +32,7 @@ _PATTERNS: Final = {
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Credentials:
-    """Credentials for one kind of light witness. If empty, obstore uses the instance role or the environment."""
+    """Credentials for an S3 or Azure witness. If empty, obstore uses the instance role or the environment."""
 
     access_key_id: str = ""
     secret_access_key: str = ""
@@ -43,7 +43,7 @@ class Credentials:
 
 
 def read_credentials(path: Path, kind: Literal["s3", "azure"]) -> Credentials:
-    """Return the credentials for a kind of light witness. Raises Refused with every problem found."""
+    """Read the S3 or Azure credentials from light-witness.toml. Raises Refused with every problem found."""
     raw = _tables(path)
     problems: list[Problem] = []
     for table, content in raw.items():

@@ -27,19 +27,16 @@ CONCURRENT_WRITERS: Final = 5
 
 
 class ObjectWitness:
-    """Implements `LightWitness` in an object store."""
+    """A two-node tie-breaker record in an S3 or Azure object store. Implements `LightWitness`."""
 
     def __init__(self, bucket: Bucket, cluster: str, *, timeout_s: float) -> None:
-        """`bucket` holds the record. The witness counts as lost if it does not respond within `timeout_s`."""
+        """Keep the witness record in `bucket`. Operations raise WitnessLost after `timeout_s`."""
         self._bucket = bucket
         self._name = f"quorate-{cluster}.json"
         self._timeout_s = timeout_s
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return problems if the store cannot be used, or does not exclude a second writer.
-
-        `check` writes, reads and removes a test object.
-        """
+        """Test with a temporary object that the object store supports conditional writes. Return the problems."""
         trial = f"quorate-trial-{secrets.token_hex(8)}"
         problems: list[Problem] = []
         try:
@@ -59,7 +56,7 @@ class ObjectWitness:
         return tuple(problems)
 
     async def read(self) -> LightRecord | None:
-        """Return the record of the light witness from the store. Raises WitnessLost."""
+        """Return the witness record from the object store, or None if there is none. Raises WitnessLost."""
         try:
             found = await self._bucket.get(self._name)
             return self._record(found)
@@ -67,7 +64,7 @@ class ObjectWitness:
             raise WitnessLost(str(lost)) from lost
 
     async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
-        """Replace the record if it is still `expected`. Return True if it was replaced. Raises WitnessLost."""
+        """Compare-and-swap the witness record. Return True if it was replaced. Raises WitnessLost."""
         try:
             async with asyncio.timeout(self._timeout_s):
                 found = await self._bucket.get(self._name)

@@ -32,30 +32,30 @@ KEPT_GENERATIONS: Final = 8
 
 
 class ShareWitness:
-    """Implements `LightWitness` on a share."""
+    """A two-node tie-breaker record on an SMB or NFS share. Implements `LightWitness`."""
 
     def __init__(self, share: Path, cluster: str, *, timeout_s: float) -> None:
-        """The witness in the directory `share` counts as lost if it does not respond within `timeout_s`."""
+        """Keep the witness record in the directory `share`. Operations raise WitnessLost after `timeout_s`."""
         self._share = share
         self._path = share / f"quorate-{cluster}"
         self._worker = Worker(str(share), timeout_s)
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return problems if the share is missing, is not writable, or lets two writers create one generation."""
+        """Return problems if the share is missing, is read-only, or lacks the exclusive rename that `swap` needs."""
         try:
             return await self._worker.run(self._check)
         except StorageLost as lost:
             return (error("witness_share_unusable", where="share", problem=lost),)
 
     async def read(self) -> LightRecord | None:
-        """Return the record with the highest generation. Raises WitnessLost."""
+        """Return the newest version of the witness record, or None if there is none. Raises WitnessLost."""
         try:
             return await self._worker.run(self._read)
         except StorageLost as lost:
             raise WitnessLost(str(lost)) from lost
 
     async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
-        """Write the next generation of the record. Return False if another node has written it. Raises WitnessLost."""
+        """Compare-and-swap the witness record. Return False if another node changed it. Raises WitnessLost."""
         try:
             return await self._worker.run(lambda: self._swap(expected, wanted))
         except StorageLost as lost:

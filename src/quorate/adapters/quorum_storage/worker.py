@@ -1,4 +1,4 @@
-"""Run all I/O for one storage in one thread, so that hung storage blocks nothing else.
+"""Run the blocking I/O of a quorum storage or witness share in one thread, so that a hang is contained.
 
 While an operation hangs, further ones fail immediately, so threads do not pile up. Only cleanup is queued.
 """
@@ -17,15 +17,12 @@ T = TypeVar("T")
 
 
 class Worker:
-    """Runs operations in one storage's thread. `name` identifies the storage in error messages."""
+    """Runs blocking storage I/O in a dedicated thread, with timeouts. `name` appears in error messages."""
 
     def __init__(
         self, name: str, timeout_s: float, expected_errors: tuple[type[Exception], ...] = (ClaimRefused,)
     ) -> None:
-        """`timeout_s` is the timeout per operation.
-
-        Any exception not in `expected_errors` means that the storage failed.
-        """
+        """`timeout_s` applies per operation. Exceptions not in `expected_errors` become StorageLost."""
         self._name = name
         self._timeout_s = timeout_s
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="quorum-storage")
@@ -33,10 +30,10 @@ class Worker:
         self._hangs: Callable[[], bool] = lambda: False
 
     async def run(self, work: Callable[[], T], limit_s: float | None = None) -> T:
-        """Run an operation in the thread and return its result. `limit_s` overrides the default timeout.
+        """Run blocking I/O in the storage's thread and return its result. `limit_s` overrides the timeout.
 
-        Raises the errors in `expected_errors`, and StorageLost on any other failure or a timeout. Others may be able to
-        write to the storage, and nothing that they write may crash the daemon.
+        Raises the errors in `expected_errors`, and StorageLost on any other failure or a timeout, so that malformed
+        data on the storage cannot crash the daemon.
         """
         if self._hangs():
             raise StorageLost(f"{self._name} does not respond")

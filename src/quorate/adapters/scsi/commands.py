@@ -58,7 +58,7 @@ class ScsiProblem(Exception):
 
 
 class Conflict(ScsiProblem):
-    """Raised if another key has the reservation, or if the key of this node is not registered any more."""
+    """Raised if another node holds the SCSI reservation, or this node's key is no longer registered."""
 
 
 class Unsupported(ScsiProblem):
@@ -133,7 +133,6 @@ def decode_keys(data: bytes) -> tuple[int, ...]:
 
 
 def _length(data: bytes) -> int:
-    """Return the ADDITIONAL LENGTH field of a response."""
     if len(data) < 8:
         raise ScsiProblem(f"the device sent only {len(data)} bytes, which is too short for a response")
     return int.from_bytes(data[4:8])

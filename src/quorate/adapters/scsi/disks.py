@@ -18,14 +18,14 @@ from quorate.adapters.scsi.sg_device import SgDevice
 
 
 class DiskPath(Transport, Protocol):
-    """One path of this machine to a disk. All methods raise OSError."""
+    """One I/O path from this machine to a (multipath) SCSI disk. All methods raise OSError."""
 
     def disable(self) -> None:
         """Take the path out of use for I/O, and wait until it is idle. It still carries SCSI commands."""
         ...
 
     def enable(self) -> None:
-        """Let this machine use the path again. Do nothing if it was not disabled."""
+        """Reinstate the multipath path for I/O. Do nothing if it was not disabled."""
         ...
 
 
@@ -34,12 +34,12 @@ class Disk(Protocol):
 
     @property
     def paths(self) -> Sequence[DiskPath]:
-        """The paths that this machine knew when it opened the disk, also those that do not work."""
+        """The disk's I/O paths at the time it was opened, including failed ones."""
         ...
 
     @property
     def is_multipath(self) -> bool:
-        """True if the kernel chooses among the paths. Such a disk can have a single path now, and get more later."""
+        """True for a device-mapper multipath disk, even if it currently has only one path."""
         ...
 
     def wait_for_writes(self) -> None:
@@ -97,8 +97,6 @@ def _dm_uuid(sysfs_path: Path) -> str:
 
 
 class _OpenDisk:
-    """Implements `Disk` with the block devices of the kernel."""
-
     def __init__(self, disk: str, paths: list[Path] | None, timeout_s: float, *, exclusive: bool) -> None:
         self._name = disk
         self._device = SgDevice(Path(disk), timeout_s=timeout_s, exclusive=exclusive)
@@ -115,8 +113,6 @@ class _OpenDisk:
 
 
 class _OnlyPath:
-    """Implements `DiskPath` for a disk without multipath."""
-
     def __init__(self, device: SgDevice) -> None:
         self.send, self.receive = device.send, device.receive
 

@@ -23,7 +23,7 @@ _MAX_BYTES: Final = 200
 
 
 class Multipathd:
-    """Disables and enables paths, by names such as `sdb`. All methods raise OSError."""
+    """Fails and reinstates multipath paths, named like `sdb`, through multipathd. All methods raise OSError."""
 
     def __init__(self, timeout_s: float, address: str = SOCKET, markers: Path = DISABLED) -> None:
         self._timeout_s = timeout_s

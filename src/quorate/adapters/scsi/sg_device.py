@@ -48,10 +48,10 @@ class _Header(ctypes.Structure):
 
 
 class SgDevice:
-    """Implements `Transport` with a block device.
+    """Sends SCSI commands to a block device with the SG_IO ioctl.
 
-    Raises OSError if the device cannot be opened, or if a command did not reach the device. An `exclusive` device
-    cannot be opened while this machine uses it or one of its partitions. Nobody can mount it until it is closed.
+    Raises OSError if the device cannot be opened, or if a command did not reach it. With `exclusive` (O_EXCL), the open
+    fails while this machine uses the device or a partition, and nobody can mount it until it is closed.
     """
 
     def __init__(self, device: Path, *, timeout_s: float, exclusive: bool = False) -> None:

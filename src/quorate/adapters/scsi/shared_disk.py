@@ -44,15 +44,15 @@ class SharedDisk:
         return self._on_any(Reservations.keys)
 
     def working_path(self) -> Reservations:
-        """Return a path that has just responded."""
+        """Return the reservation interface of a disk path that is known to work."""
         self.reservation()
         return self._over(self._working()[0])
 
     def take(self, key: int, previous: int) -> None:
-        """Register `key`, and take the reservation from the key `previous`. 0 means that there is no reservation.
+        """Register `key`, and preempt the SCSI reservation of `previous`, or reserve the disk if that is 0.
 
-        Nothing on this node may write to the disk until this call returns. Raises Conflict if another key has taken the
-        reservation in the meantime. Then `key` is not registered.
+        Nothing on this node may write to the disk until this call returns. Raises Conflict, and unregisters `key`, if
+        another key has taken the reservation in the meantime.
         """
         self._on_each(lambda path: path.register(key))
         with contextlib.suppress(Conflict):
@@ -66,7 +66,7 @@ class SharedDisk:
         _try_each(self._working(), lambda path: path.enable())
 
     def keep(self, key: int) -> bool:
-        """Return True if `key` still holds the reservation. In this case, register the paths that have no key yet."""
+        """Return True if `key` still holds the SCSI reservation. If so, also register it on paths that lack it."""
         try:
             if self._is_multipath:
                 self.renew(key, key)
@@ -96,10 +96,7 @@ class SharedDisk:
         _try_each((path for path in self._working() if path not in unregistered), lambda path: path.enable())
 
     def release(self, key: int) -> None:
-        """Release the reservation and remove the key. Leave the reservation of another key alone.
-
-        Nothing on this node may write to the disk any more.
-        """
+        """Release the SCSI reservation if `key` holds it, and unregister `key`. This node must no longer write."""
         try:
             with contextlib.suppress(Conflict):
                 if self._is_multipath:  # this also removes the key of paths that have failed
@@ -110,7 +107,7 @@ class SharedDisk:
             self.enable_paths()
 
     def enable_paths(self) -> None:
-        """Enable the paths that were disabled because they had no key. Nothing on this node may write to the disk."""
+        """Reinstate the multipath paths that were disabled for lack of a key. This node must not be writing."""
         _try_each(self._paths, lambda path: path.enable())
 
     def _shut_others_out(self, key: int) -> bool:
@@ -138,7 +135,7 @@ class SharedDisk:
         return [path for path in self._paths if path not in self._failed]
 
     def _on_any(self, step: Callable[[Reservations], T], paths: Iterable[DiskPath] | None = None) -> T:
-        """Run a step on the first path that responds. A conflict counts as a response."""
+        """Call `step` on the first disk path that responds. A reservation conflict is raised, not retried."""
         for path in self._working() if paths is None else paths:
             try:
                 return step(self._over(path))
@@ -149,7 +146,7 @@ class SharedDisk:
         raise next(reversed(self._failed.values()), OSError("the disk has no path"))
 
     def _on_registered(self, step: Callable[[Reservations], None]) -> None:
-        """Do a step on the first path that accepts it. Raises Conflict if there is none."""
+        """Call `step` on the first disk path that accepts it. Raises Conflict if none does."""
         for path in self._working():
             with contextlib.suppress(OSError, ScsiProblem):
                 self._on_any(step, [path])
@@ -158,7 +155,7 @@ class SharedDisk:
         raise Conflict("no path of this node has the key")
 
     def _on_each(self, step: Callable[[Reservations], None], paths: Iterable[DiskPath] | None = None) -> list[DiskPath]:
-        """Run a step on every path that responds. Return the paths that reported a conflict."""
+        """Call `step` on every working disk path. Return the paths that reported a reservation conflict."""
         refused = []
         for path in self._working() if paths is None else paths:
             with contextlib.suppress(OSError, ScsiProblem):
@@ -175,7 +172,7 @@ class SharedDisk:
 
 
 def _try_each(paths: Iterable[DiskPath], step: Callable[[DiskPath], None]) -> list[DiskPath]:
-    """Disable or enable paths, and return those for which it has worked."""
+    """Call `step` on each disk path, and return the paths on which it succeeded."""
     done = []
     for path in paths:
         with contextlib.suppress(OSError):

@@ -25,17 +25,20 @@ from quorate.runtime.threads import cpu_account, in_thread, use_pool, with_cpu_a
 
 
 class ChannelClosed(BaseException):
-    """Raised if the other end has closed. Not an `Exception`, so that no job mistakes it for its own error."""
+    """Raised if the peer process closed the socket. It is a `BaseException`, so that jobs do not catch it."""
 
 
 class Outcome(LocalValue):
-    """A call's return value, or its exception in parts: pickle cannot rebuild exceptions with a custom `__init__`."""
+    """The return value or exception of a call, for sending between the daemon and a worker process.
+
+    An exception is stored as type, args and attributes, because pickle cannot rebuild one with a custom `__init__`.
+    """
 
     value: Any = None
     error: tuple[type[Exception], tuple[object, ...], dict[str, object]] | None = None
 
     def result(self) -> Any:  # noqa: ANN401 - whatever the call has returned
-        """Return the result, or raise the error."""
+        """Return the call's value, or raise its exception."""
         if self.error is None:
             return self.value
         kind, arguments, attributes = self.error
@@ -63,7 +66,7 @@ def _outcome_of(call: Callable[[], object]) -> Outcome:
 
 
 class _Channel:
-    """One end of the socket. The ends take turns, so no buffer can hold a part of the next message."""
+    """One end of the daemon's socket to a worker. Messages strictly alternate, so buffering is safe."""
 
     def __init__(self, connection: socket.socket) -> None:
         self._connection = connection
@@ -112,7 +115,7 @@ class _Proxy:
 
 
 def serve(connection: socket.socket) -> None:
-    """Run jobs until the daemon closes its end. Raises MemoryError."""
+    """In a worker process, run jobs until the daemon closes the socket. Raises MemoryError."""
     _to_daemon.set(channel := _Channel(connection))
     with contextlib.suppress(ChannelClosed):
         while True:
@@ -120,9 +123,10 @@ def serve(connection: socket.socket) -> None:
 
 
 async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcome:
-    """Send a job, serve its callbacks, and return its outcome. Raises ChannelClosed.
+    """Send a job to a worker process, serve its calls back into the daemon, and return its outcome.
 
-    After an error or a cancellation, the other end must be closed, which also ends this call's thread.
+    Raises ChannelClosed. After an error or a cancellation, close the worker's socket, which also ends this call's
+    thread.
     """
     loop, channel = asyncio.get_running_loop(), _Channel(own := connection.dup())
     charge, ended = cpu_account.get(), asyncio.Event()

@@ -49,7 +49,7 @@ LIMITS: Final[dict[WorkerName, Limits]] = {
 
 
 class WorkerProcess:
-    """Implements `ports.worker.Worker`. The kernel kills the process if the daemon exits."""
+    """Runs jobs in a child process that starts on demand and dies with the daemon."""
 
     def __init__(self, name: WorkerName, limits: Limits) -> None:
         self._name, self._limits = name, limits
@@ -57,7 +57,7 @@ class WorkerProcess:
         self._idle: tuple[asyncio.Task[Problem], socket.socket, asyncio.TimerHandle] | None = None
 
     async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
-        """See `Worker.run`."""
+        """Run a function in the worker process, and return its result (see `Worker.run`)."""
         try:
             async with asyncio.timeout(self._limits.time_s):
                 await self._lock.acquire()
@@ -109,7 +109,7 @@ class WorkerProcess:
         return process, ours
 
     async def _keep_process(self, descriptor: int) -> Problem:
-        """Run the process until this task is cancelled. If it exits earlier, return the reason."""
+        """Run the worker process until this task is cancelled. If it exits earlier, return the reason."""
         numbers = map(str, (descriptor, self._limits.nice, self._limits.memory_mib << 20))
         argv = ("setpriv", "--pdeathsig", "KILL", "--", *python_module(program.__name__, self._name, *numbers))
         try:

@@ -11,7 +11,6 @@ from typing import Final
 from quorate.runtime.process_setup import lower_priority
 
 OUT_OF_MEMORY: Final = 12
-"""Exit status on reaching the memory limit."""
 
 
 def main() -> None:

@@ -33,7 +33,7 @@ _MISSING: Final = frozenset({"name_unknown", "dependency_in_other_group"})
 
 
 class SingleRoute(Protocol):
-    """The part of `Route` that batching needs."""
+    """The attributes of an API route that are needed to run its requests in a batch."""
 
     @property
     def method(self) -> str:
@@ -52,28 +52,26 @@ class SingleRoute(Protocol):
 
     @property
     def role(self) -> Role:
-        """The role that the change requires."""
+        """The user role that this route requires."""
         ...
 
     @property
     def preview_role(self) -> Role:
-        """The role that a preview of the change requires."""
+        """The user role that a dry run on this route requires."""
         ...
 
     @property
     def handler(self) -> Callable[[Any], Awaitable[Value]]:
-        """The function that makes the change."""
+        """The route's request handler."""
         ...
 
     @property
     def input_type(self) -> type[Value]:
-        """The type of the body."""
+        """The type of the request body."""
         ...
 
 
 class _Part(LocalValue):
-    """One change of the batch, not yet executed."""
-
     command: Command
     until: ConditionFactory | None
     id: str
@@ -91,14 +89,14 @@ class _BatchedCall(Call[Any]):
     async def run_change(
         self, command: Command, until: ConditionFactory | None = always_met, *, steady: bool = False
     ) -> ChangeResponse:
-        """Add the change to `parts`."""
+        """Collect the command in `parts` instead of committing it."""
         del steady
         self.parts.append(_Part(command, until, str(UUID(bytes=self.context.entropy(16), version=4))))
         return ChangeResponse(id="", name="", changed=False, outcome="noted")
 
 
 def batch_handler(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChanges]], Awaitable[ChangeResponse]]:
-    """Return the handler that batches changes to these routes."""
+    """Return the API handler that commits several requests to `routes` in one transaction."""
     known = tuple(route for route in routes if route.handler in ONE_CHANGE)
 
     async def several_changes(call: Call[SeveralChanges]) -> ChangeResponse:
@@ -145,7 +143,6 @@ def _require_untouched_resource(view: ClusterView, request: ChangeRequest, chang
 
 
 def _route_of(known: Iterable[SingleRoute], request: ChangeRequest) -> tuple[SingleRoute | None, dict[str, str]]:
-    """Return a request's route and path parameters."""
     for route in known:
         if route.method == request.method and (names := _match_path(route.path, request.path)) is not None:
             return route, names
@@ -168,7 +165,6 @@ def _require_roles(call: Call[SeveralChanges], routes: Iterable[SingleRoute | No
 async def _collect(
     call: Call[SeveralChanges], route: SingleRoute | None, path: dict[str, str], request: ChangeRequest
 ) -> list[_Part]:
-    """Return the change that a request would make. Raises Refused."""
     if route is None:
         raise Refused(
             [error("change_not_combinable", where="path", method=quoted(request.method), path=quoted(request.path))]
@@ -197,7 +193,7 @@ def _match_path(pattern: str, path: str) -> dict[str, str] | None:
 def _combine(
     view: ClusterView, change_context: ChangeContext, parts: list[_Part], title: str, done: list[ChangeResult]
 ) -> Transaction[ChangeResult]:
-    """Combine the parts into one transaction. `done` receives the result of each part."""
+    """Combine the batch's commands into one transaction, and put the result of each into `done`."""
     combined, problems = TransactionBuilder(view.copy_with_writes(()), owns_view=True), list[Problem]()
     done.clear()
     for number, part in enumerate(parts):
@@ -237,7 +233,6 @@ def _combine(
 
 
 def _at(number: int, problems: Iterable[Problem]) -> list[Problem]:
-    """Prefix each problem's location with the index of its change."""
     return [replace(one, where=f"changes.{number}.{one.where}".rstrip(".")) for one in problems]
 
 

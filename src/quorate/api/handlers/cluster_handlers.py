@@ -57,7 +57,7 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
 
 @one_change
 async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
-    """Set cluster properties. A waiting caller gets the response when the cluster's virtual IP is online."""
+    """Set cluster properties. If the virtual IP changes, `wait_s` waits until it is online."""
     has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)
     response = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
@@ -79,7 +79,7 @@ async def use_given_certificate(call: Call[CustomCertificate]) -> ChangeResponse
 async def stop_cluster(call: Call[NoInput]) -> ChangeResponse:
     """Stop every node of the cluster.
 
-    A waiting caller gets the response when all nodes have left. If the responding node must exit earlier, the response
+    With `wait_s`, the response comes when all nodes have left. If the responding node must exit earlier, the response
     lists the nodes that are still up.
     """
     return _with_nodes_still_up(
@@ -88,7 +88,7 @@ async def stop_cluster(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
-    """Stop every node and destroy the cluster. A waiting caller gets the same response as for `stop_cluster`."""
+    """Stop every node and destroy the cluster. With `wait_s`, the response comes when all nodes have left."""
 
     def destroy(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return cluster_stop.destroy_cluster(view, call.body, change_context)
@@ -97,7 +97,6 @@ async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
 
 
 def _with_nodes_still_up(context: Context, changed: ChangeResponse) -> ChangeResponse:
-    """Add the nodes that are still up to the response, if the wait timed out."""
     return (
         replace(changed, problems=cluster_stop.still_up_warnings(context.view))
         if changed.outcome == "pending"
@@ -150,7 +149,7 @@ async def can_depend(call: Call[NoInput]) -> DependencyResponse:
 
 
 async def remove_checkpoint(call: Call[NoInput]) -> ChangeResponse:
-    """Remove a checkpoint from a resource. `path` is its file or directory."""
+    """Stop replicating a file or directory (a checkpoint) of a resource. `path` selects it."""
     path = call.query.get("path", "")
     return await call.run_change(
         lambda view, change_context: checkpoints.remove_checkpoint(view, call.name, path, change_context)

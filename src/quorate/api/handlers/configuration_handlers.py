@@ -106,7 +106,7 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
 
 
 async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> ChangeResponse:
-    """Apply one file at a time, because each commit invalidates all other plans."""
+    """Apply one configuration file at a time, because each commit invalidates all other plans."""
     try:
         async with asyncio.timeout(PLAN_LOCK_TIMEOUT_S):
             await call.context.plan_lock.acquire()
@@ -138,7 +138,6 @@ async def _already_running(call: Call[ConfigurationRequest], wanted: Configurati
 
 
 def _states_reached(view: ClusterView, done: ChangeResult) -> wait.Condition:
-    """Return the condition that every group the file started or stopped has reached its desired state."""
     groups = [one.key.removeprefix(keys.INTENT_GROUP) for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]
     return wait.all_of([wait.until_desired_state(view, group) for group in groups])
 
@@ -173,7 +172,7 @@ def _make_plan(
 
 
 def _use_once(planned: Transaction[ChangeResult]) -> Command:
-    """Return a command that returns the planned change once, and raises _PlanOutdated on a retry."""
+    """Return a command that returns the precomputed transaction once, and raises _PlanOutdated on a retry."""
     plans = [planned]
 
     def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -186,6 +185,5 @@ def _use_once(planned: Transaction[ChangeResult]) -> Command:
 
 
 def _with_lines(content: FileContent, problems: Iterable[Problem]) -> tuple[Problem, ...]:
-    """Return the problems with their line numbers, in file order."""
     ordered = sorted(problems, key=lambda one: content.line(one.where))
     return tuple(replace(one, where=content.location(one.where)) for one in ordered)

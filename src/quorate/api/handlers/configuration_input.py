@@ -68,8 +68,6 @@ def read_configuration(text: str) -> tuple[Configuration, FileContent]:
 
 
 class _Reader:
-    """Parses the sections of a file and collects their problems."""
-
     def __init__(self) -> None:
         self.problems: list[Problem] = []
 
@@ -87,14 +85,14 @@ class _Reader:
         return found
 
     def entries(self, kind: type[V], section: object, path: str) -> dict[str, V]:
-        """Return the valid objects of a section."""
+        """Parse a section of the configuration file, and return its valid objects by name."""
         found = ((name, self.entry(kind, entry, place)) for name, entry, place in self.maps(section, path))
         return {name: entry for name, entry in found if entry is not None}
 
     def entry(self, kind: type[V], entry: Mapping[str, Any], path: str) -> V | None:
-        """Return an object, or None if it is invalid.
+        """Parse one object of the configuration file. Record its problems and return None if it is invalid.
 
-        If this kind of object has settings, every key that is not one of its fields is a setting.
+        If `kind` has a `settings` field, every key that is not one of its fields goes there.
         """
         fields = dict(entry)
         if "settings" in kind.__struct_fields__:
@@ -112,7 +110,7 @@ class _Reader:
             return None
 
     def settings(self, given: object, path: str) -> Settings:
-        """Return settings. A value is a string, a number, true, false, null, or a list of these."""
+        """Validate and return a mapping of settings. Each value must be a scalar or a list of scalars."""
         if not isinstance(given, dict):
             self._expected(path, "settings, one on each line below its name")
             return {}

@@ -15,9 +15,9 @@ from quorate.model.resources.node_values import values_on
 
 
 async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
-    """Start a backup, a restore or a backup query on one node, or return the state of that job.
+    """Start or poll a job on one node that backs up or restores a user's database, or lists its backups.
 
-    A restore only creates a new directory. The database uses it once it is adopted.
+    A restore only creates a new data directory. The database uses it after a separate `adopt` request.
     """
     context, request = call.context, call.body
     spec = database_of(context.view, request.group)

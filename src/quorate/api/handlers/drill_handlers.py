@@ -1,4 +1,4 @@
-"""Handlers for drills."""
+"""Handlers for drills: failures that are injected on purpose to test failover."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
 
 
 async def _check_drill(call: Call[NewDrill]) -> list[Problem]:
-    """Return every reason why the drill may not start now. Runs in a worker: the forecast takes a second."""
+    """Return the reasons against starting the drill now. Runs in a worker: the simulation takes a second."""
     context = call.context
     current, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
     drill = drills.requested_drill(current, call.body, call.change_context())

@@ -126,7 +126,7 @@ async def renew_witness_keys(call: Call[WitnessKeysRequest]) -> WitnessKeys:
 
 
 async def compare_witness_log(call: Call[WitnessLog]) -> WitnessLog:
-    """Return the newest log position that this node knows for the witness host's etcd member.
+    """Return the newest Raft log position that this node has recorded for a witness host's etcd member.
 
     This works without the cluster database, which may need that member's vote.
     """

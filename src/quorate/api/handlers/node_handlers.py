@@ -58,7 +58,7 @@ async def stop_node(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def restart_node(call: Call[NoInput]) -> ChangeResponse:
-    """Restart a node. As with `stop_node`, the node itself responds before it has stopped."""
+    """Restart a node. The node responds before it has stopped."""
     changed = await call.run_change(
         lambda view, change_context: nodes.restart_node(view, call.name, change_context), None
     )
@@ -67,7 +67,7 @@ async def restart_node(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def confirm_off(call: Call[ConfirmOffRequest]) -> ChangeResponse:
-    """Confirm that a suspected node is powered off. Other nodes take over its groups immediately."""
+    """Confirm that an unreachable node is powered off. Other nodes take over its groups immediately."""
     report = call.context.report()
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
     return await call.run_change(
@@ -108,12 +108,12 @@ def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.Condition:
 
 
 async def node_paths(call: Call[NoInput]) -> NodePaths:
-    """Return which nodes this node hears on each network, with latency and packet loss."""
+    """Return from which nodes this node receives heartbeats on each network, with latency and packet loss."""
     return path_views.node_paths(call.context)
 
 
 async def list_paths(call: Call[NoInput]) -> PathMatrix:
-    """Return which nodes hear each other on each network, with latency and packet loss.
+    """Return the heartbeat connectivity between all nodes on each network, with latency and packet loss.
 
     Every node that is up is queried.
     """

@@ -1,4 +1,4 @@
-"""Warns if a change names a path that this node would reject. Resources have their own preflight check."""
+"""Handlers that warn if a change names a file path that is unsafe for root to use."""
 
 from __future__ import annotations
 

@@ -61,7 +61,7 @@ async def check_properties(
 
 
 async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
-    """Return an error for each failed preflight check of a new replica pair. Its first start writes to disks."""
+    """Run the preflight checks of a new replicated disk, whose first start writes to disks. Return errors."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
         return []
@@ -103,8 +103,8 @@ async def _query_nodes(
 async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[Problem] = ()) -> Sequence[Problem]:
     """Return an error if no possible owner has the new resource's systemd unit, otherwise `violations`.
 
-    `violations` lists what is missing on this node. Other nodes are queried only if something is missing here, or if
-    this node may not be a possible owner.
+    `violations` are this node's validation results. Other nodes are queried only if it has warnings, or if the possible
+    owners are restricted.
     """
     unit = unit_of(new.type)
     if not unit or has_errors(violations) or not (violations or new.possible_owners):
@@ -122,7 +122,7 @@ async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[P
 
 
 async def find_already_running(call: Call[Any], new: CanRunRequest) -> RunningOn:
-    """Return where a new resource is already running. Nodes are queried only if it must not run twice."""
+    """Return the nodes on which a new resource's service already runs, if its type forbids two instances."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
         return RunningOn()
@@ -144,7 +144,6 @@ async def _gather_responses(
     first_timeout_s: float,
     others_timeout_s: float,
 ) -> dict[int, PreflightResult | None]:
-    """Return each node's response, or None for a node that times out."""
     loop = asyncio.get_running_loop()
     tasks = {
         node: start_task(preflight, f"question to node {node}", raises=Exception) for node, preflight in queries.items()

@@ -88,7 +88,6 @@ async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkResponse:
 
 
 def _console_addresses(context: Context) -> tuple[str, ...]:
-    """Return the console's URLs at the cluster's virtual IPs and at this node's addresses."""
     own, port = context.view.nodes.get(context.node), context.console_port
     hosts = (*cluster_addresses(context.view), *(own.record.addresses.values() if own is not None else ()))
     return tuple(f"https://{f'[{host}]' if ':' in host else host}:{port}" for host in hosts) if port else ()

@@ -22,11 +22,11 @@ from quorate.schema.validation import MachineFacts, ValidationReport
 LOCAL_ETCD_WAIT_S = 7.0
 """Seconds that a validation waits for this node's etcd member, which may have just started."""
 REMOTE_ETCD_WAIT_S = 1.0
-"""The same wait on other nodes. Their whole response must arrive within `app.ASK_LIMIT_S`."""
+"""The same wait on other nodes. Their whole response must arrive within `app.NODE_QUERY_TIMEOUT_S`."""
 
 
 async def node_facts(call: Call[NoInput]) -> MachineFacts:
-    """Return what this node knows about its machine: software, clock, names and addresses."""
+    """Return facts about a node's machine: software, clock, host names and addresses."""
     return await call.context.machine_facts(REMOTE_ETCD_WAIT_S)
 
 

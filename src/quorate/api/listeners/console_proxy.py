@@ -51,7 +51,7 @@ class ConsoleProxy:
     """Accepts browser connections and proxies them to the console."""
 
     def __init__(self, console: Path, user_id: int, start_console: Callable[[], None]) -> None:
-        """`console` is the console's socket. Its listener must run as `user_id`.
+        """Proxy to the web console's Unix socket `console`, whose listener must run as `user_id`.
 
         `start_console` is called if nothing listens there. It returns before the console has started.
         """
@@ -114,7 +114,6 @@ class ConsoleProxy:
                 problem.__traceback__ = None  # it references the reader and keeps its buffer alive
 
     def _make_room(self, address: str) -> None:
-        """Close the longest-idle connection if there are too many."""
         same = [one for one in self._proxied if one.address == address]
         crowd = same if len(same) >= MAX_PER_ADDRESS else self._proxied if len(self._proxied) >= MAX_CONNECTIONS else ()
         if crowd:
@@ -123,7 +122,6 @@ class ConsoleProxy:
             abort(oldest.browser)
 
     async def _connect(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Connect to the console, starting it if necessary. Raises OSError."""
         deadline_s = None
         while True:
             try:
@@ -157,7 +155,6 @@ class ConsoleProxy:
 
 
 async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, proxied: _ProxiedConnection) -> None:
-    """Relay all bytes in one direction, then the EOF."""
     while data := await source.read(CHUNK_BYTES):
         proxied.active_s = asyncio.get_running_loop().time()
         target.write(data)
@@ -170,7 +167,6 @@ async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, prox
 
 
 def _context(certificate: Path, key: Path) -> ssl.SSLContext:
-    """Return the TLS context for browsers, which send no client certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(certificate, key)

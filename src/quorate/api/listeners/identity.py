@@ -98,7 +98,7 @@ class CallerProtocol(TimedProtocol):
 
     @override
     def connection_lost(self, exc: Exception | None) -> None:
-        """Signal the disconnect to the request, and cancel the timer, which would keep the connection alive."""
+        """Tell the running request that the client has gone, and cancel the timer that references this object."""
         self._closed.set()
         super().connection_lost(exc)
         if self._unauthenticated_timer is not None:

@@ -46,7 +46,7 @@ MAX_CONCURRENCY: Final = 256
 
 
 class ConsoleSocket(LocalValue):
-    """The socket that only this node's console can connect to. `user_id` is the console's UID."""
+    """The path and owner UID of the Unix socket through which the local web console calls the API."""
 
     path: Path
     user_id: int
@@ -208,7 +208,6 @@ class ApiServer:
     async def _retry_listeners(
         self, missing: list[tuple[str, int]], config: Config, unauthenticated: UnauthenticatedConnections
     ) -> None:
-        """Retry listening on the `missing` endpoints until their ports are free."""
         while missing:
             await asyncio.sleep(LISTEN_RETRY_S)
             missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, unauthenticated)]
@@ -216,7 +215,6 @@ class ApiServer:
     async def _open_listener(
         self, endpoint: tuple[str, int], config: Config, unauthenticated: UnauthenticatedConnections
     ) -> Problem | None:
-        """Listen on one endpoint. Return a problem on failure."""
         try:
             listener = tcp_listener(*endpoint, unauthenticated, freebind=True)
         except OSError as problem:
@@ -241,7 +239,6 @@ class ApiServer:
         return protocol
 
     async def _close_revoked_connections(self, context: EventContext) -> None:
-        """Close the connections of callers that were removed from the store."""
         while not context.events.closed:
             await context.events.wait_for_change()
             for connection in tuple(self._remote_state.connections):

@@ -23,7 +23,6 @@ MAX_UNAUTHENTICATED_PER_SOURCE: Final = 4
 ACCEPT_BATCH: Final = 8
 """Connections accepted per event loop iteration. Each takes memory until it is closed."""
 ACCEPT_QUEUE: Final = 128
-"""The length of the kernel's listen backlog."""
 
 ACCEPT_ROUNDS: Final = 4
 """Event loop iterations until an accepted connection has a protocol that owns it. If the server closes earlier, the
@@ -176,7 +175,7 @@ async def serve_tls(
 
 
 async def stop_listening(*servers: asyncio.Server) -> None:
-    """Close the servers once every accepted connection has its protocol."""
+    """Stop accepting, let asyncio finish setting up the accepted connections, and close the servers."""
     for listening in (one for server in servers for one in server.sockets):
         asyncio.get_running_loop().remove_reader(listening.fileno())
     try:

@@ -97,7 +97,6 @@ def _query_parameter(name: str) -> Json:
 
 
 def _responses(route: Route) -> Iterator[tuple[int, Json]]:
-    """Yield the possible responses of a route, with their status codes."""
     response = _json_of(route.response_type)
     if route.response_type is ChangeResponse:
         yield 200, {"description": "The change is done, or nothing had to be changed.", "content": response}
@@ -158,7 +157,6 @@ _EVENTS: Final[Json] = {
 
 
 def _schemas() -> Json:
-    """Return the schemas of all types, by name."""
     inputs = [route.input_type for route in ROUTES if route.input_type is not NoInput]
     outputs: list[type[Value]] = [ProblemDocument, Event, *(route.response_type for route in ROUTES)]
     sent, received = _schemas_of(inputs), _schemas_of(outputs)
@@ -184,7 +182,6 @@ def _schemas() -> Json:
 
 
 def _schemas_of(kinds: Iterable[type[Value]]) -> Json:
-    """Return the schemas of these types, and of the types of their fields."""
     _, found = msgspec.json.schema_components(tuple(dict.fromkeys(kinds)), ref_template=f"{_REFERENCES}{{name}}")
     return found
 

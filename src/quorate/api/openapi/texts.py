@@ -61,13 +61,13 @@ TAGS: Final = (
 
 
 def tag_of(path: str) -> str:
-    """Return the name of the tag for a path."""
+    """Return the name of the OpenAPI tag under which a URL path is listed."""
     segment = path.split("/")[2]
     return next(tag.name for tag in TAGS if segment in tag.segments)
 
 
 class ErrorResponse(NamedTuple):
-    """The response to a request that was not executed, or whose outcome is unknown."""
+    """The OpenAPI description of one HTTP error status."""
 
     name: str
     description: str

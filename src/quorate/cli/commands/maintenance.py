@@ -1,4 +1,4 @@
-"""The commands `quorate cluster|node|group|resource maintenance`, which begin, extend and end a maintenance."""
+"""The commands `quorate cluster|node|group|resource maintenance`, which turn maintenance mode on and off."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ IN_MAINTENANCE: Final = defaultdict(
     lambda: "in maintenance; the cluster does not start, restart or move groups automatically",
     resources="in maintenance; failed health checks are ignored until maintenance ends or the group leaves the node",
 )
-"""The message that the command prints when a maintenance has begun, by the kind of object."""
+"""The message that is printed when maintenance mode starts, by kind of object."""
 
 FOR_OPTION = click.option(
     "--for",
@@ -28,7 +28,7 @@ OFF_OPTION = click.option("--off", is_flag=True, help="End the maintenance now."
 
 
 def set_maintenance(session: Session, kind: str, name: str, for_s: int, *, off: bool) -> None:
-    """Ask the cluster to begin or end a maintenance, and print the result."""
+    """Turn maintenance mode of an object on or off, print the result, and exit."""
     from quorate.schema.groups import MaintenanceRequest
 
     if off:

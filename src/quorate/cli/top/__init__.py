@@ -1,4 +1,4 @@
-"""`quorate top`: the overview of a cluster in a terminal, live, with the same acts as the web console.
+"""`quorate top`: a live terminal UI for a cluster, with the same actions as the web console.
 
-Only the command `quorate top` loads this package, because the library `textual` takes time to load.
+Only that command imports this package, because `textual` is slow to import.
 """

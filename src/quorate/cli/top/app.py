@@ -38,11 +38,11 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
 AGE_S: Final = 1.0
-"""The time between two updates of the ages on the screen."""
+"""The interval at which the displayed age of the data is refreshed."""
 WIDE_COLUMNS: Final = 120
-"""From this width on, the three answers stand in one line."""
+"""The terminal width from which the three status indicators fit on one line."""
 TALL_LINES: Final = 30
-"""From this height on, the screen has room for more of the latest changes."""
+"""The terminal height from which more of the latest changes are shown."""
 EXPLANATIONS: Final[dict[Kind, type[Value]]] = {
     "groups": GroupExplanation,
     "nodes": NodeExplanation,
@@ -69,7 +69,7 @@ With the mouse: click a row to select it, and click it twice to open it. The rig
 
 
 class Top(App[None]):
-    """Shows a cluster, and lets people change it."""
+    """The Textual application of `quorate top`."""
 
     ENABLE_COMMAND_PALETTE = False
     CSS = """
@@ -106,18 +106,18 @@ class Top(App[None]):
     ]
 
     def __init__(self, endpoint: str) -> None:
-        super().__init__(ansi_color=True)  # the colours of the terminal, also if its background is light
+        super().__init__(ansi_color=True)  # use the terminal's colors, even with a light background
         self.theme = "ansi-dark"
         self._connection = Connection(find_endpoints(endpoint), AsyncLink, 0.0)
         self._cluster = AsyncCluster(self._connection)
         self._feed = Feed(self._cluster, self._show)
         self._place = Place()
         self._seen = (0, 0)
-        """The state of the database that is shown."""
+        """The generation and revision of the cluster database that the screen shows."""
 
     @override
     def compose(self) -> ComposeResult:
-        """Yield the parts of the screen."""
+        """Yield the widgets of the screen."""
         yield Static(Content("Connecting…"), id="title")
         yield Static(id="answers")
         yield RowList()
@@ -127,18 +127,17 @@ class Top(App[None]):
         yield Footer(compact=True, show_command_palette=False)
 
     def on_mount(self) -> None:
-        """Begin to read from the cluster."""
+        """Start fetching the cluster's state in the background."""
         self.run_worker(self._feed.run())
         self.set_interval(AGE_S, self._show_title)
 
     async def on_unmount(self) -> None:
-        """Close the connection."""
+        """Close the connection to the cluster."""
         await self._connection.close()
 
-    # ---------------------------------------------------------------- what is shown
+    # ---------------------------------------------------------------- display
 
     def _show(self) -> None:
-        """Show what is known now."""
         self._show_title()
         summary = self._feed.summary()
         if summary is None or not self.is_running:
@@ -158,7 +157,7 @@ class Top(App[None]):
 
     def _show_title(self) -> None:
         summary = self._feed.summary()
-        if summary is None or not self.is_running:  # the parts of the screen are removed while it closes
+        if summary is None or not self.is_running:  # the widgets are removed while the screen closes
             return
         title = self.query_one("#title", Static)
         title.update(Content(self._title(summary)))
@@ -177,7 +176,6 @@ class Top(App[None]):
         return printable_text(f"{where}   {summary.freshness}")
 
     def _answers(self, summary: ClusterSummary) -> Content:
-        """Return the three answers: is everything served, what is at risk, what changed last."""
         calm = Indicator("off", "Nothing else at risk") if summary.missing else Indicator("on", "Nothing at risk")
         risk = risk_indicator(summary.forecast) or calm
         if self._feed.forecast is None:
@@ -200,11 +198,11 @@ class Top(App[None]):
             text = self.query_one("#filter", Input).value
             self.query_one(RowList).show(rows_of(summary, self._place, text), from_above=from_above)
 
-    # ---------------------------------------------------------------- what people do
+    # ---------------------------------------------------------------- user input
 
     @on(RowList.Selected)
     def show_detail(self) -> None:
-        """Show the whole sentence about the selected object."""
+        """Show the description of the selected row in the detail line."""
         if not self.is_running:
             return
         row = self.query_one(RowList).selected
@@ -212,7 +210,7 @@ class Top(App[None]):
 
     @on(RowList.Opened)
     def open(self) -> None:
-        """Show what belongs to the selected object."""
+        """Drill down: show a node's groups, a group's resources, or a resource's explanation."""
         row = self.query_one(RowList).selected
         if row is None or row.kind is None:
             return
@@ -237,27 +235,27 @@ class Top(App[None]):
             self._go_to(Place())
 
     def action_filter(self) -> None:
-        """Let people type a text that the rows must contain."""
+        """Open the input field that filters the rows."""
         field = self.query_one("#filter", Input)
         field.add_class("is-open")
         field.focus()
 
     @on(Input.Changed, "#filter")
     def filter(self) -> None:
-        """Show only the rows that contain the text."""
+        """Apply the text of the filter field to the rows."""
         self._show_rows()
 
     @on(Input.Submitted, "#filter")
     def leave_filter(self) -> None:
-        """Go to the rows. The filter stays."""
+        """Move the focus back to the rows, and keep the filter."""
         self.query_one(RowList).focus()
 
     async def action_keys(self) -> None:
-        """Show the list of keys."""
+        """Show the key bindings."""
         await self.push_screen(TextDialog("Keys", KEYS))
 
     def action_explain(self) -> None:
-        """Explain the selected object."""
+        """Show why the selected node, group or resource is in its state."""
         row = self.query_one(RowList).selected
         if row is not None and row.kind is not None:
             self.run_worker(self._explain(row.kind, row.name), exclusive=True, group="explain")
@@ -272,20 +270,19 @@ class Top(App[None]):
 
     @on(RowList.Acted)
     async def action_act(self) -> None:
-        """Show what can be done with the selected object."""
+        """Open the action menu for the selected node, group or resource."""
         row = self.query_one(RowList).selected
         if row is not None and row.kind is not None:
             kind, name = row.kind, row.name
             await self.push_screen(ActionMenu(kind, name), lambda verb: self._ask(kind, name, verb or ""))
 
     def action_move(self) -> None:
-        """Show what would happen if the selected group moved."""
+        """Open the dialog that moves the selected group."""
         row = self.query_one(RowList).selected
         if row is not None and row.kind == "groups":
             self._ask(row.kind, row.name, "move")
 
     def _ask(self, kind: Kind, name: str, verb: str) -> None:
-        """Show the dialog of an act."""
         summary = self._feed.summary()
         if not verb or summary is None:
             return
@@ -295,7 +292,6 @@ class Top(App[None]):
         _ = self.push_screen(dialog, lambda answer: self._report(title, answer))
 
     def _report(self, title: str, answer: ChangeResponse | None) -> None:
-        """Say what has become of an act."""
         if answer is None:
             return
         words = {"done": "done", "accepted": "begun", "pending": "begun, and not complete yet", "failed": "failed"}

@@ -1,4 +1,4 @@
-"""The dialogs: a text to read, what can be done with an object, and the consequences of one act."""
+"""The modal dialogs of `quorate top`: a text viewer, the action menu, and the preview of an action."""
 
 from __future__ import annotations
 
@@ -26,16 +26,13 @@ from quorate.schema.changes import ChangeResponse
 R = TypeVar("R")
 
 MAX_COLUMNS: Final = 120
-"""The width of the largest dialog."""
+"""The maximum width of a dialog."""
 EDGE_COLUMNS: Final = 8
-"""The part of a dialog's width that borders, spaces and the scrollbar need."""
+"""The columns that a dialog needs for borders, padding and the scrollbar."""
 
 
 def wrapped(text: str, width: int) -> str:
-    """Break long lines.
-
-    The rest of a line begins below its last column. In a list, it begins below the text after the dash.
-    """
+    """Wrap long lines, with continuation lines indented to the last table column or the list item's text."""
     found = list[str]()
     for line in text.splitlines():
         start = re.match(r"(?:.*\S {2,}| *- | *)", line)
@@ -45,7 +42,7 @@ def wrapped(text: str, width: int) -> str:
 
 
 def problem_lines(problem: Problem) -> Content:
-    """Return what is wrong, and what helps."""
+    """Format an error or warning, with its remedies, for a dialog."""
     what = Content.assemble((f"{SIGNS['risk'][0]} {printable_text(problem.what)}", "$warning"))
     remedies = [printable_text(problem.remedy)] if problem.remedy else []
     remedies += [f"to continue anyway, use {problem.override}"] if problem.override else []
@@ -53,15 +50,15 @@ def problem_lines(problem: Problem) -> Content:
 
 
 class Dialog(ModalScreen[R]):
-    """A screen above the others, which ends with a result."""
+    """The base class of modal dialogs that return a result."""
 
     def close(self, result: R) -> None:
-        """End the dialog."""
-        _ = self.dismiss(result)  # the dialog itself cannot wait for its end
+        """Dismiss the dialog with a result."""
+        _ = self.dismiss(result)  # a dialog cannot await its own dismissal
 
 
 class TextDialog(Dialog[None]):
-    """Shows a text until somebody closes it."""
+    """A modal dialog that shows a scrollable text."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,enter,q,e,question_mark", "close")]
 
@@ -71,7 +68,7 @@ class TextDialog(Dialog[None]):
 
     @override
     def compose(self) -> ComposeResult:
-        """Yield the parts of the dialog."""
+        """Yield the widgets of the dialog."""
         with Vertical(classes="dialog") as box:
             box.border_title, box.border_subtitle = Content(self._title), Content("Esc: close")
             with VerticalScroll():
@@ -83,7 +80,7 @@ class TextDialog(Dialog[None]):
 
 
 class ActionMenu(Dialog[str]):
-    """Shows what can be done with an object. The result is the verb, or an empty text."""
+    """A menu of the actions on a node, group or resource. Its result is the chosen verb, or "" if canceled."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,a,q", "close")]
 
@@ -93,7 +90,7 @@ class ActionMenu(Dialog[str]):
 
     @override
     def compose(self) -> ComposeResult:
-        """Yield the parts of the dialog."""
+        """Yield the widgets of the menu."""
         with Vertical(classes="dialog menu") as box:
             box.border_title, box.border_subtitle = Content("Choose"), Content("Enter: see what would happen")
             yield OptionList(
@@ -107,7 +104,7 @@ class ActionMenu(Dialog[str]):
 
     @on(OptionList.OptionSelected)
     def choose(self, event: OptionList.OptionSelected) -> None:
-        """Return the chosen verb."""
+        """Close the menu, with the chosen action's verb as its result."""
         self.close(event.option_id or "")
 
     def action_close(self) -> None:
@@ -116,9 +113,9 @@ class ActionMenu(Dialog[str]):
 
 
 class ChangeDialog(Dialog[ChangeResponse | None]):
-    """Shows what an act would do, and carries it out if somebody wants that.
+    """A dialog that previews an action, and executes it if the user confirms.
 
-    The act is carried out only if its consequences are still those that are shown.
+    The action is executed only if its predicted effects are still those that are shown.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -137,7 +134,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
 
     @override
     def compose(self) -> ComposeResult:
-        """Yield the parts of the dialog."""
+        """Yield the widgets of the dialog."""
         title = self._action.title.replace("{}", self._object)
         with Vertical(classes="dialog change") as box:
             box.border_title, box.border_subtitle = Content(title), Content("Tab: next field   Esc: change nothing")
@@ -166,18 +163,18 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
     @on(Select.Changed)
     @on(Input.Changed)
     def look(self) -> None:
-        """Ask what the act would do now."""
+        """Fetch a new preview of the action's effects."""
         if not self._is_applying:
             self.run_worker(self._look, exclusive=True)  # type: ignore[arg-type] # it takes a coroutine function
 
     @on(Input.Submitted)
     def leave_reason(self) -> None:
-        """Go to the main button, so that a second Enter carries out the act."""
+        """Focus the confirm button, so that a second Enter executes the action."""
         self.query_one("#apply").focus()
 
     @on(Button.Pressed, "#apply")
     def apply(self) -> None:
-        """Carry out the act."""
+        """Execute the action that the dialog previews."""
         self.query_one("#apply").disabled, self._is_applying = True, True
         self.run_worker(self._apply(), exclusive=True)
 
@@ -190,12 +187,12 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         self.close(None)
 
     def action_page(self, step: int) -> None:
-        """Scroll the consequences, if there are many."""
+        """Scroll the preview by one page."""
         part = self.query_one(VerticalScroll)
         part.scroll_relative(y=step * part.size.height, animate=False)
 
     def on_mount(self) -> None:
-        """Show the consequences of the choice that is made at the beginning."""
+        """Fetch the preview for the default options."""
         self.look()
 
     @property
@@ -239,7 +236,6 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
             self._is_applying = False
 
     def _show(self, answer: ChangeResponse, notice: str) -> None:
-        """Show the consequences, and let people carry out the act."""
         if answer.preview is None:
             return
         self._seen = answer.preview.digest
@@ -250,7 +246,6 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         self.query_one("#apply").disabled = False
 
     def _show_problems(self, problems: tuple[Problem, ...]) -> None:
-        """Show why the cluster refuses the act. The act cannot be carried out."""
         self._seen = ""
         lines = [Content.assemble(("This is not possible now:", "bold")), *map(problem_lines, problems)]
         self.query_one("#consequences", Static).update(Content("\n").join(lines))

@@ -1,7 +1,7 @@
-"""Keeps what the screen shows up to date.
+"""Keeps the cluster state that `quorate top` shows up to date.
 
-Each event of the cluster is followed by a full read. Each second, a small request checks that the answer is still the
-current state. So the screen can say how old everything is, also if the node does not answer any more.
+Each cluster event triggers a full refresh. Every second, a small request checks that the data is still current. So the
+screen can show the data's age, even if the node stops responding.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ from quorate.schema.objects import AsOf, ClusterStatus, NodeList, WhoAmI
 from quorate.schema.previews import Forecast
 
 CHECK_S: Final = 1.0
-"""The time between two checks that the screen shows the current state."""
+"""The interval between checks that the displayed state is current."""
 RETRY_S: Final = 0.5
 READ_SHARE: Final = 0.25
-"""The largest share of the time in which a node works for this screen. In large clusters, one read takes seconds."""
+"""Maximum fraction of a node's time that refreshes may use. In large clusters, one takes seconds."""
 FORECAST_SHARE: Final = 0.1
 ANSWER_TIMEOUT_S: Final = 5.0
-"""After this time without an answer to a small request, the connection counts as lost."""
+"""Timeout of the freshness check, after which the connection is considered lost."""
 
 
 class Answers(LocalValue):
-    """The last answers of the cluster."""
+    """The API responses of the last full refresh."""
 
     status: ClusterStatus
     me: WhoAmI
@@ -47,20 +47,20 @@ class Answers(LocalValue):
 
 
 class Feed:
-    """The state of the cluster for the screen. Use it from one event loop."""
+    """Fetches the cluster state for `quorate top` in the background. Use it from one event loop."""
 
     def __init__(self, cluster: AsyncCluster, updated: Callable[[], None]) -> None:
-        """Prepare to read. `updated` is called after each change of what is known."""
+        """Initialize the feed without fetching yet. `updated` is called whenever its data changes."""
         self._cluster, self._updated = cluster, updated
         self._changed, self._is_new = asyncio.Event(), asyncio.Event()
         self.answers: Answers | None = None
         self.forecast: Forecast | None = None
-        """What the next loss would do. None until the cluster has worked it out for the first time."""
+        """The predicted effects of each possible failure. None until the first forecast has arrived."""
         self.problems: tuple[Problem, ...] = ()
         """Why the last request failed. Empty if it did not."""
 
     def summary(self) -> ClusterSummary | None:
-        """Return what to show now, with its current age. Return None before the first answer."""
+        """Return the cluster summary with its current age, or None before the first response."""
         known = self.answers
         if known is None:
             return None
@@ -72,14 +72,13 @@ class Feed:
         return summarize(status, me, forecast, known.incidents, clock)
 
     async def run(self) -> None:
-        """Read until cancelled."""
+        """Keep fetching the cluster's state, forecast and events until canceled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._read())
             tasks.create_task(self._forecast())
             tasks.create_task(self._follow())
 
     async def _read(self) -> None:
-        """Read everything after each event, and whenever a check finds another state."""
         while True:
             self._changed.clear()
             try:
@@ -95,7 +94,7 @@ class Feed:
                 await asyncio.sleep(RETRY_S)
 
     async def _is_current(self) -> bool:
-        """Ask for the nodes alone, and return True if nothing has changed since the last full read."""
+        """Fetch only the node list, and return True if nothing has changed since the last full refresh."""
         found = await self._cluster.fetch(NodeList, "nodes", timeout_s=ANSWER_TIMEOUT_S)
         assert self.answers is not None
         status = self.answers.status
@@ -105,27 +104,25 @@ class Feed:
         return True
 
     async def _forecast(self) -> None:
-        """Ask for a new forecast after each full read."""
         while True:
             await self._is_new.wait()
             self._is_new.clear()
             began_s = time.monotonic()
-            with contextlib.suppress(CallFailed, Refused):  # the other requests say so
+            with contextlib.suppress(CallFailed, Refused):  # the other requests report the failure
                 self.forecast = await self._cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S)
                 self._updated()
             await asyncio.sleep((time.monotonic() - began_s) * (1 / FORECAST_SHARE - 1))
 
     async def _follow(self) -> None:
-        """Ask for everything again after each event of the cluster."""
         while True:
-            with contextlib.suppress(CallFailed, Refused):  # the other requests say so
+            with contextlib.suppress(CallFailed, Refused):  # the other requests report the failure
                 async for _ in self._cluster.watch():
                     self._changed.set()
             await asyncio.sleep(RETRY_S)
 
 
 async def _read_everything(cluster: AsyncCluster) -> Answers:
-    me = await cluster.fetch(WhoAmI, "me")  # the first request also connects, which takes time, but no work of the node
+    me = await cluster.fetch(WhoAmI, "me")  # not timed: it includes the connection setup
     began_s = time.monotonic()
     return Answers(
         status=await cluster.status(),
@@ -141,7 +138,6 @@ def _position(as_of: AsOf) -> tuple[str, int, int]:
 
 
 async def _is_set(event: asyncio.Event, timeout_s: float) -> bool:
-    """Wait until the event is set, but not longer than the limit."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(timeout_s):
             return await event.wait()

@@ -1,4 +1,4 @@
-"""A list of rows in columns, in which people select one row."""
+"""The scrollable table widget of `quorate top`, with one selected row."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ RIGHT_BUTTON: Final = 3
 
 
 class RowList(ScrollView, can_focus=True):
-    """Draws only the rows that are visible, because a cluster can have thousands of groups.
+    """A table widget that renders only the visible rows, because a cluster can have thousands of groups.
 
-    New contents never move the selection to another object. Columns become wider, but not narrower.
+    An update never moves the selection to another object. Columns grow, but never shrink.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -39,13 +39,13 @@ class RowList(ScrollView, can_focus=True):
     ]
 
     class Selected(Message):
-        """Sent when another row is selected, or when its text can have changed."""
+        """Posted when the selection changes, or when the selected row's text may have changed."""
 
     class Opened(Message):
-        """Sent when somebody opens the selected row."""
+        """Posted when the user opens the selected row."""
 
     class Acted(Message):
-        """Sent when somebody asks what can be done with the selected row."""
+        """Posted when the user requests the action menu for the selected row."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -55,12 +55,12 @@ class RowList(ScrollView, can_focus=True):
 
     @property
     def selected(self) -> Row | None:
-        """Return the selected row. Return None if there is no object."""
+        """Return the selected row, or None if the table has only headings."""
         row = self._rows[self._at] if self._at < len(self._rows) else None
         return row if row is not None and row.kind is not None else None
 
     def show(self, rows: Sequence[Row], *, from_above: bool = False) -> None:
-        """Replace all rows. With `from_above`, the first object is selected, else the same one as before."""
+        """Replace all rows and keep the selection. With `from_above`, select the first row instead."""
         previous, was_at = self.selected, self._at - round(self.scroll_y)
         self._rows = rows
         if from_above:
@@ -81,7 +81,7 @@ class RowList(ScrollView, can_focus=True):
 
     @override
     def render_line(self, y: int) -> Strip:
-        """Draw one line of the visible part."""
+        """Render line `y` of the viewport."""
         at, width = round(self.scroll_y) + y, self.scrollable_content_region.width
         if at >= len(self._rows):
             return Strip.blank(width, self.rich_style)
@@ -89,7 +89,7 @@ class RowList(ScrollView, can_focus=True):
         parts = ["▸ " if is_selected else GAP]
         line = Content(parts[0])
         for cell, room in zip(row.cells, self._fitting(width - len(GAP)), strict=True):
-            # In the selected row, colours would become blocks. Old rows are grey.
+            # In the selected row, colors would become blocks. Stale rows are gray.
             text = Content(cell.text).truncate(room, ellipsis=True, pad=True)
             line += (
                 text
@@ -102,7 +102,7 @@ class RowList(ScrollView, can_focus=True):
         return Visual.to_strips(self, line, width, 1, self.visual_style)[0]
 
     def _fitting(self, room: int) -> list[int]:
-        """Return the widths of the columns. The widest columns give way until all fit."""
+        """The widest columns shrink until all fit."""
         widths = list(self._widths)
         excess = sum(widths) + len(GAP) * len(widths) - room
         while excess > 0 and max(widths) > 1:
@@ -112,7 +112,7 @@ class RowList(ScrollView, can_focus=True):
         return widths
 
     def _nearest(self, at: int, step: int) -> int:
-        """Return the position of the nearest object in the direction of `step`, or else in the other direction."""
+        """Return the index of the nearest selectable row in the direction of `step`, or else in the other."""
         objects = [one for one, row in enumerate(self._rows) if row.kind is not None]
         ahead = [one for one in objects if (one - at) * step >= 0]
         return min(ahead or objects, key=lambda one: abs(one - at), default=0)
@@ -126,11 +126,11 @@ class RowList(ScrollView, can_focus=True):
         self.refresh()
 
     def action_select(self, step: int) -> None:
-        """Select another row."""
+        """Move the selection up or down by `step` rows."""
         self._move_to(self._at + step, step)
 
     def action_select_page(self, step: int) -> None:
-        """Select a row one page further."""
+        """Move the selection up or down by one page."""
         self._move_to(self._at + step * max(1, self.size.height - 1), step)
 
     def action_select_all(self, step: int) -> None:
@@ -138,7 +138,7 @@ class RowList(ScrollView, can_focus=True):
         self._move_to(step * len(self._rows), -step)
 
     def action_next_part(self) -> None:
-        """Select the first object below the next heading, or below the first one."""
+        """Select the first row below the next heading, wrapping around at the end."""
         headings = [at for at, row in enumerate(self._rows) if row.kind is None]
         self._move_to(next((at for at in headings if at > self._at), 0), 1)
 
@@ -148,7 +148,7 @@ class RowList(ScrollView, can_focus=True):
             self.post_message(self.Opened())
 
     def on_click(self, event: events.Click) -> None:
-        """Select a row. A second click opens the row, and the right button shows what can be done."""
+        """Select the clicked row. A double click opens it, and a right click opens its action menu."""
         at = round(self.scroll_y) + event.y
         if at >= len(self._rows) or self._rows[at].kind is None:
             return

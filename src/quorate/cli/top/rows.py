@@ -1,4 +1,4 @@
-"""What the rows of the screen say: nodes and groups, or the resources of one group."""
+"""Builds the table rows of `quorate top`: nodes and groups, or the resources of one group."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ SIGNS: Final = {
     "pause": ("‖", "$primary"),
     "old": ("◌", "dim"),
 }
-"""The character and the style of each sign. The words beside a sign always say the same."""
+"""The character and style of each state icon. A text label always accompanies the icon."""
 
 
 class Cell(LocalValue):
-    """One text of a row, with its style."""
+    """The text and style of one table cell."""
 
     text: str
     style: str = ""
@@ -37,17 +37,17 @@ class Cell(LocalValue):
 
 
 class Row(LocalValue):
-    """One object, or a heading if `kind` is None."""
+    """A table row for a node, group or resource, or a heading if `kind` is None."""
 
     cells: tuple[Cell, ...]
     kind: Kind | None = None
     name: str = ""
     detail: str = ""
-    """A whole sentence about the object, because the cells of a narrow screen are cut."""
+    """A full sentence about the object, because cells are truncated on a narrow screen."""
 
 
 class Place(LocalValue):
-    """What the rows are about: the whole cluster, or one node or group."""
+    """What `quorate top` currently lists: the whole cluster, or the contents of one node or group."""
 
     kind: Kind | None = None
     name: str = ""
@@ -57,7 +57,7 @@ _EMPTY: Final = Row((Cell(""),) * 5)
 
 
 def rows_of(summary: ClusterSummary, place: Place, text: str) -> tuple[Row, ...]:
-    """Return the rows for a place. If `text` is not empty, only objects whose row contains it are included."""
+    """Return the table rows for the cluster, a node or a group, filtered to those that contain `text`."""
     status, wanted = summary.status, text.casefold()
     if place.kind == "groups":
         resources = next((group.resources for group in status.groups if group.name == place.name), ())
@@ -77,7 +77,7 @@ def rows_of(summary: ClusterSummary, place: Place, text: str) -> tuple[Row, ...]
 
 
 def shown_sign(sign: Badge) -> Cell:
-    """Return a sign with its words."""
+    """Return a table cell with a state's icon and label."""
     character, style = SIGNS[sign[0]]
     return Cell(f"{character} {sign[1]}", style, is_quiet=sign[0] == "on")
 
@@ -99,7 +99,6 @@ def _node(summary: ClusterSummary, node: NodeView) -> Row:
 
 
 def _outlook(summary: ClusterSummary, node: NodeView) -> str:
-    """Return until when a node is kept out, or what its loss would do."""
     if node.quarantined_until:
         return f"It is kept out until {summary.clock.when(node.quarantined_until)}"
     loss = next((one for one in node_losses(summary.forecast) if one.lost == node.name), None)
@@ -151,7 +150,6 @@ def _sentences(state: str, more: str) -> str:
 
 
 def _problem(group: GroupView) -> str:
-    """Return why a group is not served, as far as the overview knows."""
     found = (one.last_failure or one.detail for one in group.resources if one.state != "online")
     return next(filter(None, found), "; ".join(group.reasons))
 

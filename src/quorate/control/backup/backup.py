@@ -36,8 +36,8 @@ async def take_backup(
 ) -> BackupArchive:
     """Return the whole cluster database as an archive. Raises Refused or TemporarilyRefused.
 
-    Secrets are encrypted with `keys`, which are derived from the passphrase that `form` describes. Without `keys`,
-    secret values are omitted.
+    Secrets are encrypted with `keys`, which scrypt derived from the passphrase with the parameters `form`. Without
+    `keys`, secret values are omitted.
     """
     cluster = cluster_record(context.view).record
     snapshot = await read_store(context, prefixes=("",), timeout_s=READ_TIMEOUT_S)
@@ -54,7 +54,7 @@ async def take_backup(
 
 
 def record_backup(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Write an audit record of who takes a backup, because a backup reveals more than any other response."""
+    """Build a transaction that records in the audit log who took a backup, since backups are sensitive."""
     cluster = cluster_record(view).record
     change = Transaction((), (), ChangeResult(id=cluster.id, name=cluster.name))
     return audited(change, change_context, "back up", "cluster")

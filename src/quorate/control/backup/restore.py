@@ -156,16 +156,12 @@ def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, li
 
 
 def _others_up(context: Context) -> list[Problem]:
-    """Return a problem if other nodes are up (CLUSTER_NODE_UP), because their users should know about the restore."""
+    """Require confirmation if other nodes are up, because the restore affects their users (CLUSTER_NODE_UP)."""
     others = [node_name(context.view, node) for node in sorted(context.view.authority.up()) if node != context.node]
     return [error("cluster_node_up", where="cluster", override="--yes", nodes=", ".join(others))] if others else []
 
 
 def _busy(groups: list[GroupSpec], *, force: bool) -> list[Problem]:
-    """Return a problem for each group that differs from the backup, but is not offline.
-
-    With `force`, return only a warning that the restore will take the group offline.
-    """
     if force:
         return [warning("group_goes_offline", where=group.name, group=group.name) for group in groups]
     return [
@@ -178,14 +174,13 @@ def _offline_warnings(groups: list[GroupSpec]) -> list[Problem]:
 
 
 def _was_stopped(view: ClusterView, group: str, previous: GroupIntent) -> bool:
-    """Return True if the group's desired state was online before the restore, and is offline now."""
     return group in view.groups and wants_online(previous) and not wants_online(view.intent(group))
 
 
 async def _take_offline(
     context: Context, previous: list[tuple[GroupSpec, GroupIntent]], author: str, reason: str
 ) -> None:
-    """Stop these groups. If one does not stop, give all of them their previous desired states back."""
+    """Stop the groups in `previous`. If one fails to stop, restore the desired states of all of them."""
     try:
         for group, _ in previous:
             await _stop(context, group, new_change_context(context, author, reason))
@@ -208,7 +203,6 @@ async def _stop(context: Context, group: GroupSpec, change_context: ChangeContex
 async def _start_again(
     context: Context, group: GroupSpec, previous: GroupIntent, change_context: ChangeContext
 ) -> None:
-    """Restore the previous desired states of a group that the restore stopped."""
 
     def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         if not _was_stopped(view, group.id, previous):

@@ -37,7 +37,7 @@ def checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_clust
 
 
 async def restore_checkpoint_files(context: Context, wanted: BackupContents, *, same_cluster: bool) -> None:
-    """Write the files of all checkpoints of the resources that will be restored.
+    """Write the backup's checkpoint files to the store, for each resource that differs from the backup.
 
     Raises TemporarilyRefused or Refused.
     """
@@ -53,7 +53,6 @@ async def restore_checkpoint_files(context: Context, wanted: BackupContents, *, 
 
 
 def _checkpoints_to_restore(view: ClusterView, wanted: BackupContents) -> list[tuple[ResourceSpec, Checkpoint]]:
-    """Return the checkpoints of all resources that differ from the backup."""
     found = []
     for spec in wanted.resources.values():
         known = view.resources.get(spec.id)

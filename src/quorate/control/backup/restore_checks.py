@@ -58,7 +58,7 @@ _TYPE: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.:@+\\-]{0,255}")
 
 
 def object_problems(backup: Backup, wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
-    """Validate the objects of a backup as the commands would, and return the problems.
+    """Validate the objects in a backup by the rules that apply when they are created. Return the problems.
 
     Resource types that are not built in are not loaded for this check.
     """
@@ -70,7 +70,7 @@ def object_problems(backup: Backup, wanted: BackupContents, types: TypeCatalogue
 
 
 def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
-    """Load the resource types that are not built in, and return the problems that they find in their resources.
+    """Load the backup's custom resource types, validate their resources, and return the problems.
 
     A missing resource type causes only a warning, because it can be installed later.
     """
@@ -99,7 +99,7 @@ def unloaded_type_warnings(wanted: BackupContents, types: TypeCatalogue) -> list
 
 
 def _is_installed(name: str, wanted: BackupContents, types: TypeCatalogue) -> bool:
-    """Return True if this node has a type, and the backup does not bring its own code for it."""
+    """Return True if the resource type is installed on this node, and the backup contains no code for it."""
     return name not in wanted.types and name in types.names()
 
 
@@ -159,7 +159,6 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
 
 
 def _view_of(backup: Backup) -> ClusterView:
-    """Return a `ClusterView` with the groups, resources and group sets of the backup."""
     view, revision = ClusterView(), backup.manifest.revision
     prefixes = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.SPEC_SET)
     specified = (entry for entry in backup.entries if entry.key.startswith(prefixes))
@@ -192,7 +191,6 @@ def _resource(
 
 
 def _content_problems(wanted: BackupContents, spec: ResourceSpec, point: Checkpoint) -> list[Problem]:
-    """Return a problem if the saved files of a checkpoint are incomplete or too large."""
     state = wanted.saved.get((spec.id, point.id), CheckpointState())
     numbers = range(min(state.chunks, MAX_CHUNKS))
     chunks = [
@@ -207,7 +205,6 @@ def _content_problems(wanted: BackupContents, spec: ResourceSpec, point: Checkpo
 
 
 def _names(kind: str, names: Iterable[str]) -> Iterator[Problem]:
-    """Return a problem for each name that two objects of the same kind have."""
     seen: set[str] = set()
     for name in names:
         if name.casefold() in seen:
@@ -216,5 +213,4 @@ def _names(kind: str, names: Iterable[str]) -> Iterator[Problem]:
 
 
 def _prefixed(place: str, problems: Iterable[Problem]) -> list[Problem]:
-    """Prefix each problem's `where` with the kind and name of the object."""
     return [replace(one, where=f"{place}.{one.where}" if one.where else place) for one in problems]

@@ -24,13 +24,16 @@ def restored_nodes(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[
 
 
 def lost_label_problems(view: ClusterView, wanted: BackupContents, stopped: frozenset[str]) -> Iterator[Problem]:
-    """Yield a problem for each label that a running group would lose. `stopped` are the ids of groups that stop."""
+    """Yield a problem for each node label that the restore would remove while a running group needs it.
+
+    `stopped` holds the ids of the groups that the restore stops.
+    """
     for current, restored in restored_nodes(view, wanted):
         yield from removed_label_problems(view, current, restored, stopped)
 
 
 def kept_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> Iterator[Problem]:
-    """Yield a warning for each difference in votes or access. An old backup must not change these."""
+    """Yield warnings about the settings that an old backup must not change: votes, quorum and user access."""
     for saved in wanted.nodes:
         if (known := view.nodes.get(saved.node)) is not None and known.record.weight != saved.weight:
             yield warning("node_weight_kept", where=known.record.name, node=known.record.name, weight=saved.weight)

@@ -1,9 +1,9 @@
 """Compute what a restore must change, and build guarded transactions for it (behaviours 02 §9.1).
 
-A restore compares the cluster with the backup in units. The main unit is a group with its resources. A group that
-matches the backup is not touched and can stay online. A group that differs must be offline, and a guard on its intent
-ensures that nothing starts meanwhile. Each transaction contains as many units as fit. The comparison is repeated before
-each transaction (`control.backup.restore`), so an interrupted restore can be finished by running it again.
+The differences between cluster and backup are split into change sets, mostly one per group with its resources. A group
+that matches the backup can stay online. A group that differs must be offline, and a guard on its intent ensures that
+nothing starts meanwhile. Each transaction contains as many change sets as fit. The comparison is repeated before each
+transaction (`control.backup.restore`), so an interrupted restore can be finished by running it again.
 
 A restore never writes the coordinator, epoch or membership records. The store's revision keeps increasing, and its
 generation stays the same (decision 0071).
@@ -57,22 +57,19 @@ class RestoreBatchResult(Value, frozen=True, kw_only=True):
 
 
 class RestoreUnit(MutableState):
-    """The changes for one group or other object that differs from the backup.
-
-    A unit is always written in a single transaction.
-    """
+    """The writes that restore one group or other object from a backup. They are committed atomically."""
 
     items: list[RestoreItem] = []
     guards: list[Guard] = []
     writes: list[Write] = []
     names: dict[str, str] = {}
-    """The name keys that must exist after the restore, each with the id of its object."""
+    """The name index keys that must exist after the restore, each mapped to the id of its object."""
     deleted: list[ResourceSpec] = []
-    """The resources that this unit of the restore deletes."""
+    """The resources that this change set deletes."""
 
     @property
     def size_bytes(self) -> int:
-        """Return the estimated size of this unit in a transaction."""
+        """Return the estimated number of bytes that this change set adds to a transaction."""
         values = sum(len(write.value) for write in self.writes if isinstance(write, Put))
         return values + 200 * (len(self.writes) + len(self.guards) + 2 * len(self.names))
 
@@ -80,7 +77,7 @@ class RestoreUnit(MutableState):
 def find_differences(
     view: ClusterView, wanted: BackupContents, *, same_cluster: bool, restore_group_states: bool
 ) -> list[RestoreUnit]:
-    """Return a unit for each object that differs between the cluster and the backup.
+    """Return a change set for each object that differs between the cluster and the backup.
 
     Removed groups come first, because their names become free for other groups.
     """
@@ -122,7 +119,7 @@ def groups_left_offline(view: ClusterView, found: list[RestoreUnit]) -> list[Gro
 
 
 def removal_problems(view: ClusterView, found: list[RestoreUnit]) -> list[Problem]:
-    """Return why the restore cannot delete certain resources now.
+    """Return the problems that prevent the restore from deleting resources that are not in the backup.
 
     The commands that delete resources have the same rule (RS-07).
     """
@@ -130,9 +127,9 @@ def removal_problems(view: ClusterView, found: list[RestoreUnit]) -> list[Proble
 
 
 def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[Problem]:
-    """Return the problems with the cluster settings and the networks in the backup.
+    """Validate the cluster settings and networks in the backup, and return the problems.
 
-    There is a warning for each network that does not exist in this cluster, or that keeps its current role.
+    A warning is included for each network that this cluster lacks, or whose role differs (roles are not restored).
     """
     problems: list[Problem] = []
     if wanted.cluster is not None:
@@ -150,7 +147,7 @@ def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[
 def restore_batch(
     found: list[RestoreUnit], snapshot: StoreSnapshot, change_context: ChangeContext, cluster: ClusterSpec, detail: str
 ) -> Transaction[RestoreBatchResult]:
-    """Build a transaction with as many units as fit, and its audit record."""
+    """Build the next transaction of a restore: as many change sets as fit, plus an audit record."""
     taken = next_units(found)
     guards = [guard for unit in taken for guard in unit.guards]
     writes = [write for unit in taken for write in unit.writes]
@@ -175,7 +172,7 @@ def restore_batch(
 
 
 def next_units(found: list[RestoreUnit]) -> list[RestoreUnit]:
-    """Return the units for the next transaction. If any units are left, return at least one."""
+    """Return the leading change sets that fit into one transaction: at least one, unless `found` is empty."""
     taken, writes, size = list[RestoreUnit](), 0, 0
     for unit in found:
         writes, size = writes + len(unit.writes) + len(unit.names), size + unit.size_bytes
@@ -278,10 +275,7 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
 
 
 def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
-    """Return a unit for each group set that differs from the backup.
-
-    Groups can stay online, because group sets affect only the order in which groups start.
-    """
+    """Return a change set for each group set that differs. Groups can stay online: sets affect only start order."""
     found = []
     kept_names = {keys.name("set", spec.name) for spec in wanted.sets.values()}
     for own in sorted({*wanted.sets, *view.sets}):
@@ -307,7 +301,6 @@ def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
 
 
 def _restored_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
-    """Return a unit for each resource type of the backup that is not registered with this code."""
     found = []
     for name, record in sorted(wanted.types.items()):
         known, key = view.registered_types.get(name), keys.SPEC_TYPE + name
@@ -320,7 +313,7 @@ def _restored_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUn
 
 
 def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
-    """Return a unit for each registered type that the backup lacks, unless a resource of the backup uses it (RT-02)."""
+    """Return change sets that unregister the resource types that the backup neither contains nor uses (RT-02)."""
     kept = wanted.types.keys() | {spec.type for spec in wanted.resources.values()}
     return [
         RestoreUnit(
@@ -342,7 +335,7 @@ def _named_objects(
     wanted: Mapping[str, N],
     damaged: Container[str],
 ) -> list[RestoreUnit]:
-    """Return a unit for each fence device, alert receiver or check that differs from the backup.
+    """Return a change set for each fence device, alert receiver or check that differs from the backup.
 
     A fence agent call that is in progress continues.
     """
@@ -363,7 +356,7 @@ def _named_objects(
 
 
 def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
-    """Return one unit for all nodes and fault domains that differ, because they refer to each other."""
+    """Return one change set for all nodes and fault domains that differ, because they refer to each other."""
     unit = RestoreUnit()
     for current, restored in restored_nodes(view, wanted):
         key = f"{keys.SPEC_NODE}{current.node}"
@@ -412,20 +405,17 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
 
 
 def _wanted_cluster(current: ClusterSpec, there: ClusterSpec, *, same_cluster: bool) -> ClusterSpec:
-    """Return the cluster's record with the properties from the backup.
+    """Return the current cluster spec with the settable properties taken from the backup.
 
-    The name is restored only in the cluster that the backup came from. Networks, numbers, the functional level and the
-    record of a destruction are never restored.
+    The name is restored only in the cluster that the backup came from. All other fields, such as the functional level,
+    keep their current values.
     """
     values = {definition.name: getattr(there, definition.name) for definition in CLUSTER_PROPERTIES}
     return with_settled_profile(current, replace(current, **values, name=there.name if same_cluster else current.name))
 
 
 def _networks(view: ClusterView, wanted: BackupContents) -> list[tuple[NetworkSpec | None, NetworkSpec]]:
-    """Return each network of the backup, together with this cluster's network of the same name.
-
-    If this cluster has no network with that name, the first value is None.
-    """
+    """Pair this cluster's network of the same name (None if there is none) with each network of the backup."""
     return [(view.find(view.networks, spec.name), spec) for spec in wanted.networks]
 
 
@@ -435,11 +425,7 @@ def _free_name(unit: RestoreUnit, key: str, kept_names: set[str]) -> None:
 
 
 def _fields(before: Value, after: Value) -> str:
-    """Format the changed fields with their old and new values.
-
-    A backup may come from someone else, and its programs will run in this cluster, so the administrator must see the
-    values.
-    """
+    """Format old and new values of changed fields, so that the administrator can review an untrusted backup."""
     values = dict[str, tuple[object, object]]()
     for name in before.__struct_fields__:
         old, new = getattr(before, name), getattr(after, name)
@@ -451,7 +437,6 @@ def _fields(before: Value, after: Value) -> str:
 
 
 def _contents(spec: ResourceSpec) -> str:
-    """Return the type and the properties of a new resource, so that the administrator sees what it will run."""
     return ", ".join([spec.type, *(f"{name}: {_shown(value)}" for name, value in sorted(spec.properties.items()))])
 
 

@@ -80,7 +80,7 @@ class BackupContents(MutableState):
     nodes: list[NodeSpec] = []
     fault_domains: FaultDomainTree | None = None
     quorum: QuorumSpec | None = None
-    """Only compared, never restored. The CLI of 1.0.0 sends neither this nor the fault domains."""
+    """The backup's quorum settings, which are only compared, never restored. The 1.0.0 CLI does not send them."""
     cluster: ClusterSpec | None = None
     groups: dict[str, GroupSpec] = {}
     resources: dict[str, ResourceSpec] = {}
@@ -96,17 +96,17 @@ class BackupContents(MutableState):
     types: dict[str, RegisteredType] = {}
     """The registered resource types, by name."""
     saved: dict[tuple[str, str], CheckpointState] = {}
-    """The state of each saved checkpoint, by the ids of its resource and of the checkpoint."""
+    """The state of each saved checkpoint, by (resource id, checkpoint id)."""
     chunks: dict[str, bytes] = {}
     """The chunks of checkpoint files, by store key."""
 
     data: dict[str, GroupData] = {}
-    """The keys that the programs of each group have stored, by the id of the group."""
+    """The key-value data stored by each group's programs, by group id."""
     values: dict[str, GroupData] = {}
-    """The values that the type of each resource has stored, by the id of the resource."""
+    """The values that resource types have stored for their resources, by resource id."""
 
     def as_view(self) -> ClusterView:
-        """Return a `ClusterView` with these groups and resources, to look up their names after the restore."""
+        """Return a `ClusterView` of the backup's groups and resources, for looking up their names."""
         specs = [(keys.SPEC_GROUP + own, encode(spec)) for own, spec in self.groups.items()]
         specs += [(keys.SPEC_RESOURCE + own, encode(spec)) for own, spec in self.resources.items()]
         return ClusterView().copy_with_writes(specs)
@@ -125,7 +125,7 @@ class BackupContents(MutableState):
 
 
 def restorable_entries(entries: Iterable[BackupEntry]) -> tuple[BackupEntry, ...]:
-    """Return the entries of a backup that a restore reads, with the defaults of records that were never written."""
+    """Return the backup entries that a restore reads. Missing quorum and fault domain records get defaults."""
     values = {keys.SPEC_FAULT_DOMAINS: encode(FaultDomainTree()), keys.SPEC_QUORUM: encode(QuorumSpec())}
     values |= {entry.key: entry.value for entry in entries if entry.key.startswith(RESTORABLE_PREFIXES)}
     return tuple(BackupEntry(key=key, value=values[key]) for key in sorted(values))
@@ -180,7 +180,7 @@ def translate_node_numbers(
 
 
 def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]) -> None:
-    """Renumber nodes and their interfaces for this cluster. If two get one number, the `mapped` name wins."""
+    """Renumber the backup's nodes for this cluster. If two get the same number, the one named in `mapped` wins."""
     kept = dict[int, NodeSpec]()
     for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
         if spec.node in numbers and numbers[spec.node] not in kept:
@@ -198,11 +198,7 @@ def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str],
 def _fences(
     wanted: BackupContents, numbers: Mapping[int, int], names: Mapping[int, str], problems: list[Problem]
 ) -> None:
-    """Replace the node numbers in fence devices by those of this cluster.
-
-    Plugs of nodes that this cluster does not have are left out. A fence device without any remaining plugs is left out,
-    too.
-    """
+    """Renumber the nodes of fence device plugs. Drop plugs of unknown nodes, and devices left without plugs."""
     for key, device in list(wanted.fences.items()):
         nodes = tuple(int(node) for node in device.plugs)
         plugs = {str(numbers[node]): device.plugs[str(node)] for node in nodes if node in numbers}
@@ -295,10 +291,10 @@ def _checked_id(key: str, prefix: str, own: str) -> str:
 def _numbers(
     view: ClusterView, backup: Backup, nodes: list[NodeSpec], map_nodes: Mapping[str, str], problems: list[Problem]
 ) -> dict[int, int]:
-    """Return the number that each node of the backup has in this cluster.
+    """Map each node number in the backup to that node's number in this cluster.
 
-    In the cluster from which the backup comes, nodes are found by number, because a node may have been renamed. In
-    another cluster, nodes are found by name.
+    In the backup's original cluster, nodes are matched by number, because they may have been renamed. In another
+    cluster, they are matched by name.
     """
     same = view.cluster is not None and view.cluster.record.id == backup.manifest.cluster_id
     given: dict[str, str] = {old.casefold(): new for old, new in map_nodes.items()}

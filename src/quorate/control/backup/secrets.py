@@ -33,9 +33,9 @@ from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt, SecretKeys
 def secrets_for_backup(
     items: Iterable[KeyValue], own: SecretKeys, saved: SecretKeys | None
 ) -> tuple[tuple[KeyValue, ...], tuple[str, ...]]:
-    """Return the records for a backup, and the names of the secret values that are missing in them.
+    """Return the store records to back up, and the names of the secrets whose values they omit.
 
-    Secrets are encrypted with `saved`. If `saved` is None, the values of secrets are left out.
+    Secrets are re-encrypted with `saved`. If it is None, all secret values are omitted.
     """
     made, missing = list[KeyValue](), list[str]()
     for item in items:
@@ -143,7 +143,6 @@ def _has_same_origin(current: Secret, saved: Secret) -> bool:
 
 
 def _not_restored(view: ClusterView, holder: H, name: str, secret: Secret, now: Secret | None) -> list[Problem]:
-    """Return a warning about a secret value that was not restored, unless the same value is set now."""
     secret_name, command = describe_secret(holder, name), set_secret_command(view, holder, name)
     if now is None or now.missing:
         return [warning("secret_not_restored", where=holder.name, secret=secret_name, command=command)]

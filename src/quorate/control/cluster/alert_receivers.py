@@ -44,13 +44,11 @@ from quorate.schema.alerts import (
 TEST_TIMEOUT_S: Final = 15.0
 """The timeout for a test message, in seconds. Clients wait slightly longer for the response."""
 SETTINGS: Final = ("way", "target", "severity", "kinds", "server", "sender", "user", "alive_every_s", "managed_by")
-"""The settings of a receiver, except for its secrets."""
 SECRETS: Final[dict[AlertMode, frozenset[str]]] = {
     "mail": frozenset({"password"}),
     "webhook": frozenset({"token", "url"}),
     "command": frozenset(),
 }
-"""The secrets that each kind of receiver can have."""
 ALIVE_RANGE_S: Final = (10, 86_400)
 MAIL_ADDRESS: Final = re.compile(r"[^\s@,<>]+@[^\s@,<>]+")
 _SERVER: Final = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?")
@@ -126,7 +124,6 @@ def _monitor_problems(receiver: AlertReceiver) -> list[Problem]:
 
 
 def _has_valid_host(url: str) -> bool:
-    """Return True if the URL has a host, and its port, if any, is valid."""
     try:
         parts = urlsplit(url)
         return bool(parts.hostname) and parts.port != 0
@@ -242,7 +239,7 @@ def _delivery(view: ClusterView, name: str, delivery: Delivery) -> AlertDelivery
 
 
 async def check_receiver(context: Context, name: str, timeout_s: float = TEST_TIMEOUT_S) -> AlertTest:
-    """Send a test message from this node. The receiver must respond within `timeout_s` seconds.
+    """Send a test alert from this node to a receiver, which must respond within `timeout_s` seconds.
 
     Raises Refused if there is no such receiver, or if its secrets cannot be decrypted.
     """

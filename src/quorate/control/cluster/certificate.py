@@ -26,18 +26,19 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
 
 RENEW_BEFORE_S: Final = 60 * 86_400.0
-"""Seconds before expiry at which a certificate is renewed, or at which the cluster warns."""
+"""Seconds before expiry at which the cluster renews its certificate, or warns about a custom one."""
 
 
 def certificate_names(view: ClusterView) -> tuple[str, ...]:
-    """Return the addresses and DNS names that the certificate must cover. Empty if none is needed."""
+    """Return the IP addresses and DNS names that the cluster's TLS certificate must cover, if any."""
     return (*cluster_addresses(view), *cluster_dns_names(view))
 
 
 def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
-    """Return True if the cluster must issue a new certificate for the cluster address.
+    """Return True if the cluster must issue a new TLS certificate for its virtual IP.
 
-    An evicted machine still knows the private key, so the key is rotated together with the shared keys.
+    An evicted machine still knows the private key, so a rotation of the cluster's shared keys also requires a new
+    certificate.
     """
     wanted, known = certificate_names(view), view.cluster_certificate
     if not wanted or key_rotation_outcome(view) != "done":
@@ -54,7 +55,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
 def certificate_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
-    """Build the record of a certificate, with its key encrypted. Raises CannotDecrypt or ValueError."""
+    """Build a certificate's store record, encrypting its private key. Raises CannotDecrypt or ValueError."""
     content = _leaf_certificate(certificate)
     return ClusterCertificate(
         certificate=certificate,
@@ -68,7 +69,6 @@ def certificate_record(
 
 
 def _leaf_certificate(certificate: str) -> Certificate:
-    """Return the first certificate of a PEM chain. The others are its issuers."""
     own, *_ = split_pem_bundle(certificate)
     return parse_certificate(ssl.PEM_cert_to_DER_cert(own))
 
@@ -101,7 +101,7 @@ def use_custom_certificate(
 
 
 def reset_certificate(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Drop the custom certificate, so that the cluster issues its own again."""
+    """Delete the user-supplied TLS certificate, so that the cluster issues one again."""
     cluster, known = cluster_record(view).record, view.cluster_certificate
     done = ChangeResult(id=cluster.id, name=cluster.name)
     if known is None or not known.record.from_site:
@@ -126,7 +126,7 @@ def show_certificate(context: ReadContext) -> ClusterCertificateView:
 
 
 def certificate_problems(view: ClusterView, now_s: float) -> list[Problem]:
-    """Return the problems with a custom certificate. The cluster renews its own certificate automatically."""
+    """Return warnings about a user-supplied certificate: near expiry, missing names or an exposed key."""
     known = view.cluster_certificate
     return _custom_problems(view, known.record, now_s) if known is not None and known.record.from_site else []
 

@@ -1,4 +1,4 @@
-"""Commands that create, change, delete and show the checks that every node runs (decision 0252)."""
+"""Commands that create, change, delete and show node health checks, such as a gateway ping (decision 0252)."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ MAX_CHARACTERS: Final = 1000
 
 
 def settings_of(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
-    """Return the settings that a record or a request has, by name."""
+    """Return the settings of a node health check as a dict, without those that are None."""
     return {name: value for name in CheckSettings.__struct_fields__ if (value := getattr(check, name)) is not None}
 
 
 def create_check(view: ClusterView, request: NewCheck, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Create a check. Every node starts running it, but it only moves groups that list it in `needs_checks`."""
+    """Create a node health check. All nodes run it, but it affects only groups that list it in `needs_checks`."""
     spec = CheckSpec(name=request.name, **settings_of(request))
     problems = check_problems(spec)
     if spec.name.casefold() in view.checks:
@@ -45,7 +45,7 @@ def create_check(view: ClusterView, request: NewCheck, change_context: ChangeCon
 
 
 def check_problems(spec: CheckSpec) -> list[Problem]:
-    """Validate the name and settings of a check, and return the problems."""
+    """Validate the name and settings of a node health check, and return the problems."""
     found = name_problems(spec.name, "name")
     if " " in spec.name:
         found = [error("check_name_form", where="name", name=quoted(spec.name))]
@@ -73,7 +73,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
 def change_check(
     view: ClusterView, name: str, request: CheckChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Change the settings of a check. Every node then discards its result, but keeps its groups."""
+    """Change a node health check. Every node discards its previous result; no group moves because of that."""
     spec = find_check(view, name)
     changed = replace(spec, **settings_of(request))
     if problems := check_problems(changed):
@@ -87,7 +87,7 @@ def change_check(
 
 
 def delete_check(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Delete a check that no group needs."""
+    """Delete a node health check. Raises Refused if a group still requires it."""
     spec, key = find_check(view, name), keys.SPEC_CHECK + name.casefold()
     if groups := groups_that_need(view, name):
         raise Refused(
@@ -99,7 +99,7 @@ def delete_check(view: ClusterView, name: str, change_context: ChangeContext) ->
 
 
 def find_check(view: ClusterView, name: str) -> CheckSpec:
-    """Return the check with this name. Raises Refused if there is none."""
+    """Return the node health check with this name. Raises Refused if there is none."""
     known = view.checks.get(name.casefold())
     if known is None:
         raise Refused([unknown_name("check", name, (one.record.name for one in view.checks.values()), "check")])
@@ -107,14 +107,14 @@ def find_check(view: ClusterView, name: str) -> CheckSpec:
 
 
 def list_checks(context: Context) -> CheckList:
-    """Return all checks, with the result of each node."""
+    """Return all node health checks, with their result on each node."""
     return CheckList(
         as_of=as_of(context), checks=tuple(show_check(context, name) for name in sorted(context.view.checks))
     )
 
 
 def show_check(context: Context, name: str) -> CheckView:
-    """Return one check, with the result of each node. Raises Refused if there is none with this name."""
+    """Return one node health check, with its result on each node. Raises Refused if the name is unknown."""
     view, spec = context.view, find_check(context.view, name)
     nodes = tuple(_result(view, name, node) for node in sorted(view.nodes))
     return CheckView(name=spec.name, groups=groups_that_need(view, name), nodes=nodes, **settings_of(spec))
@@ -130,7 +130,7 @@ def _result(view: ClusterView, check: str, node: int) -> CheckOnNode:
 
 
 def failing_checks(view: ClusterView) -> list[Problem]:
-    """Return one warning for each check that has failed on some nodes, and has not passed there since."""
+    """Return a warning for each node health check that has failed on some nodes and not yet recovered."""
     found = []
     for name, known in sorted(view.checks.items()):
         results = (_result(view, name, node) for node in sorted(view.nodes))

@@ -1,7 +1,7 @@
-"""Give the cluster its own virtual IP and DNS name (behaviours 01 §6 and §11, decision 0174).
+"""Manage the virtual IP and DNS name of the cluster itself (behaviours 01 §6 and §11, decision 0174).
 
-Both are resources of the core group. It is an ordinary group, except that it starts first and no other group waits for
-it.
+Both are resources of the "core group". It is an ordinary group, except that it starts first and no other group waits
+for it.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ ADDRESS_NAME: Final = "cluster-address"
 
 
 def change_address(view: ClusterView, address: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Set or change the cluster address. Raises Refused.
+    """Set or change the virtual IP of the cluster itself. Raises Refused.
 
-    The caller adds the audit record. An empty address is refused while the cluster has one: the core group must be
-    stopped and deleted like any other group.
+    The caller adds the audit record. The address cannot be cleared here: to remove it, stop and delete the group that
+    holds it.
     """
     combined, current = TransactionBuilder(view), cluster_address(view)
     done = ChangeResult(id=CORE_GROUP, name=address)
@@ -71,7 +71,7 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
 def update_dns_names(
     view: ClusterView, previous: str, name: str, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Update the DNS names of the core group after the cluster is renamed. Raises Refused.
+    """Update the cluster's DNS name resources after the cluster is renamed. Raises Refused.
 
     Only names whose first label was the previous cluster name change. The transaction has no audit record.
     """
@@ -86,13 +86,11 @@ def update_dns_names(
 
 
 def _name_resources(view: ClusterView) -> list[ResourceSpec]:
-    """Return the resources of the core group that have a DNS name, sorted by id."""
     members = view.resources_of.get(CORE_GROUP, {}).values()
     return sorted((spec for spec in members if spec.type == "network_name"), key=lambda spec: spec.id)
 
 
 def _publish_address(combined: TransactionBuilder, previous: str, address: str, change_context: ChangeContext) -> None:
-    """Point the core group's DNS names at the new address, if they pointed at the previous one."""
     for spec in _name_resources(combined.view):
         if spec.properties.get("address") == previous:
             wanted = ResourceChange(properties={"address": address})
@@ -103,7 +101,7 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 def _network_of(view: ClusterView, address: str) -> tuple[Network | None, list[Problem]]:
-    """Return the network of the cluster to which the address belongs, or the reason why it cannot be used."""
+    """Return the subnet that contains the address, or None and the problems that make the address unusable."""
     cluster = view.cluster_spec
     found = [prefix for known in view.networks.values() for prefix in known.record.prefixes]
     found += [*cluster.networks.values(), *cluster.client_networks.values()]
@@ -120,7 +118,6 @@ def _network_of(view: ClusterView, address: str) -> tuple[Network | None, list[P
 
 
 def _is_host_address(address: ipaddress.IPv4Address | ipaddress.IPv6Address, network: Network) -> bool:
-    """Return False for the address of the network itself and for its broadcast address."""
     return network.num_addresses <= 2 or address not in {network.network_address, network.broadcast_address}
 
 

@@ -73,7 +73,7 @@ def create_fault_domain(
 def change_fault_domain(
     view: ClusterView, name: str, request: FaultDomainChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Rename, move or describe a fault domain. Its contents move with it."""
+    """Change a fault domain's name, parent or description. Its nodes and child domains stay in it."""
     domains = fault_domains(view)
     previous = _require(domains, name)
     given = {field: value for field in request.__struct_fields__ if (value := getattr(request, field)) is not None}
@@ -108,7 +108,7 @@ def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeCont
 def import_fault_domains(
     view: ClusterView, request: FaultDomainList, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Replace all fault domains with those of an export. Nodes that it does not list end up in none."""
+    """Replace all fault domains with an exported list. Nodes that it omits are left without a fault domain."""
     problems: list[Problem] = []
     domains: dict[str, FaultDomain] = {}
     places = dict.fromkeys(view.nodes, "")
@@ -142,7 +142,6 @@ def import_fault_domains(
 
 
 def _losses(view: ClusterView, domains: Domains, places: NodeDomains) -> Iterator[Problem]:
-    """Yield warnings about the fault domains that an import deletes, and the nodes that it leaves in none."""
     previous = fault_domains(view)
     if deleted := [f"{previous[key].kind} {previous[key].name}" for key in sorted(previous.keys() - domains.keys())]:
         yield warning("fault_domains_deleted", where="domains", names=", ".join(deleted))
@@ -177,7 +176,6 @@ def _write(
     verb: str,
     name: str,
 ) -> Transaction[ChangeResult]:
-    """Build the transaction that writes the fault domain record, and each node whose fault domains changed."""
     done = ChangeResult(id=name, name=name)
     tree = FaultDomainTree(domains=dict(sorted(kept.items())))
     writes = [put(keys.SPEC_FAULT_DOMAINS, tree)] if tree != created_domains(view) else []
@@ -217,7 +215,7 @@ def _name_problems(domains: Domains, one: FaultDomain, where: str = "name") -> l
 
 
 def parent_problems(domains: Domains, one: FaultDomain, where: str = "parent") -> list[Problem]:
-    """Return why a fault domain cannot be in its parent."""
+    """Return a problem if a fault domain's parent is missing, unknown or of the wrong kind, else an empty list."""
     if not one.parent:
         return [error("chassis_without_rack", where=where, name=one.name)] if one.kind == "chassis" else []
     parent = domains.get(one.parent.casefold())

@@ -148,7 +148,6 @@ def change_device(
 
 
 def _plugs_by_number(view: ClusterView, plugs: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
-    """Return the plugs by the numbers of the nodes. Adds a problem for each unknown node."""
     found = ((find_node(view, name, problems, f"plugs.{name}"), plug) for name, plug in plugs.items())
     return {str(node.node): plug for node, plug in found if node is not None}
 
@@ -290,7 +289,7 @@ async def check_device(context: Context, name: str) -> FenceTest:
 
 
 def _plug_check(view: ClusterView, node: int, result: AgentResult) -> FenceCheck:
-    """Evaluate a plug's status. A device that reports a running node as off would confirm a failed fencing."""
+    """Evaluate a plug's power status. "Off" for a running node fails, as it would falsely confirm fencing."""
     name, member = node_name(view, node), view.authority.up().get(node)
     if result.status != 2:
         return FenceCheck(action="status", node=name, succeeded=result.status == 0, found=_result_text(result, "on"))

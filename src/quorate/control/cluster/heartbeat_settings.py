@@ -1,7 +1,7 @@
 """Validate the heartbeat settings of a cluster (behaviours 02 §4.1, design §4).
 
-The heartbeat interval and threshold default to those of the profile. A change is refused unless the resulting timings
-between any two nodes follow the rules of design §4.
+The heartbeat interval and threshold default to those of the timing profile. A change is refused unless the resulting
+timings between any two nodes are safe for the lease duration.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning
 
 MIN_THRESHOLD: Final = 3
-"""The minimum number of missed heartbeats after which a node may count as unreachable.
+"""The lowest allowed number of missed heartbeats before a node is considered unreachable.
 
-WSFC has the same limit (behaviours 02 §4.1). Two heartbeats can be lost by chance."""
+Two heartbeats can be lost by chance. Windows Server failover clusters have the same limit (behaviours 02 §4.1)."""
 MIN_DELAY_MS: Final = 20
 
 
 def timing_problems(cluster: ClusterSpec) -> list[Problem]:
-    """Validate the timings that result from these settings, and return the problems (design §4).
+    """Validate the cluster's heartbeat and lease timings, and return the problems (design §4).
 
     The cross-subnet and cross-site settings are checked even if no nodes are that far apart yet. Otherwise they could
     become invalid when a node joins or is assigned to a site.
@@ -48,9 +48,9 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
 
 
 def with_settled_profile(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
-    """Return the changed record, with `settled_profile` naming the previous profile until etcd uses the new one.
+    """Return the changed cluster spec, remembering the previous timing profile if the profile changes.
 
-    A cluster created by an older release has no `settled_profile` yet.
+    `settled_profile` names the profile that etcd still uses. It is empty in clusters created by an older release.
     """
     if changed.profile == previous.profile or previous.settled_profile:
         return changed
@@ -58,7 +58,7 @@ def with_settled_profile(previous: ClusterSpec, changed: ClusterSpec) -> Cluster
 
 
 def takeover_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem, ...]:
-    """Return a warning with the old and new takeover bound, if a change of the lease or profile alters it."""
+    """Return a warning if a change of the lease or timing profile alters the worst-case failover time."""
     previous = view.cluster_spec
     if (previous.profile, previous.lease_ms) == (changed.profile, changed.lease_ms):
         return ()

@@ -100,7 +100,7 @@ def change_interface(
 
 
 def _role_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) -> list[Problem]:
-    """Return why the network cannot get the wanted role (behaviours 01 §5.1)."""
+    """Refuse a role that strands a virtual IP or leaves no heartbeat network (behaviours 01 §5.1)."""
     problems: list[Problem] = []
     if wanted.role in {"none", "cluster"} and spec.role not in {"none", "cluster"}:
         for resource in address_resources_on(view, spec):
@@ -113,7 +113,7 @@ def _role_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) ->
 
 
 def address_resources_on(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...]:
-    """Return the names of the resources that have an address in the network, or refer to the network by its name."""
+    """Return the names of the `ip_address` resources that use this network, by address or by name."""
     subnets = [ipaddress.ip_network(prefix) for prefix in spec.prefixes]
 
     def refers(value: PropertyValue) -> bool:
@@ -137,7 +137,6 @@ def address_resources_on(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...
 
 
 def _rename_in_nodes(view: ClusterView, old: str, new: str, guards: list[Guard], writes: list[Write]) -> None:
-    """Add the changes that rename a network in the records of the nodes and of the cluster."""
 
     def renamed(table: dict[str, str]) -> dict[str, str]:
         return {new if name == old else name: value for name, value in table.items()}
@@ -159,8 +158,5 @@ def _guard(view: ClusterView, spec: NetworkSpec) -> Guard:
 
 
 def _all_guards(view: ClusterView) -> tuple[Guard, ...]:
-    """Return guards that require every network to be unchanged.
-
-    Without them, two concurrent commands could together remove the nodes' last network.
-    """
+    """Guard every network's spec, so that concurrent commands cannot together remove the last heartbeat network."""
     return tuple(_guard(view, known.record) for known in view.networks.values())

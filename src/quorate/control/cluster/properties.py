@@ -61,9 +61,9 @@ def change_cluster(
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Resume failover after an operator has found out why the cluster declared so many nodes down.
+    """Resume automatic failover after the cluster paused it because too many nodes were declared down.
 
-    Earlier node failures then no longer count against the expulsion limit.
+    Earlier node failures then no longer count toward that limit.
     """
     known = cluster_record(view)
     done = ChangeResult(id=known.record.id, name=known.record.name)
@@ -77,10 +77,7 @@ def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transac
 
 
 def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Rename the cluster.
-
-    The DNS names of the core group are updated within a few seconds.
-    """
+    """Rename the cluster. Its DNS names are updated within a few seconds."""
     known = cluster_record(view)
     problems = name_problems(request.name, "name")
     if problems:

@@ -80,7 +80,6 @@ def requested_storage(request: QuorumRequest) -> tuple[StorageKind, str]:
 
 
 def _named_storages(request: QuorumRequest) -> dict[StorageKind, str]:
-    """Return the path of each storage that the request names."""
     named: dict[StorageKind, str | None] = {
         "directory": request.directory,
         "block_device": request.device,
@@ -133,7 +132,6 @@ def witness_address_problems(path: str) -> list[Problem]:
 
 
 def _model_change_problems(view: ClusterView, model: str) -> list[Problem]:
-    """Return why a change to this quorum model would endanger the quorum now."""
     possible_voters = {node for node, known in view.nodes.items() if known.record.weight}
     up = possible_voters & set(view.authority.up())
     if model == "light_witness":

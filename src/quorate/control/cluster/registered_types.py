@@ -49,7 +49,7 @@ def register_type(
 
 
 def registration_problems(record: RegisteredType, types: TypeCatalogue, count: int) -> list[Problem]:
-    """Validate the name and size of a type. `count` is the resulting total number of registered types."""
+    """Validate a resource type's name and code size. `count` is the number of registered types, including it."""
     name, size, problems = record.name, len(record.code.encode()), list[Problem]()
     if not TYPE_NAME.fullmatch(name):
         problems.append(error("type_name_form", where="name", name=quoted(name)))
@@ -68,12 +68,10 @@ def _is_built_in(types: TypeCatalogue, name: str) -> bool:
 
 
 def _registered_name(view: ClusterView, name: str) -> str | None:
-    """Return the name under which this type is registered (case-insensitive), or None."""
     return next((known for known in view.registered_types if known.casefold() == name.casefold()), None)
 
 
 def _incompatibilities(view: ClusterView, spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
-    """Return why an existing resource cannot use a new version of its type."""
     reasons = [
         problem.what
         for problem in spec_problems(spec, manifest.with_secrets(spec.secrets))
@@ -116,7 +114,7 @@ def _users(view: ClusterView, name: str) -> list[ResourceSpec]:
 
 
 def until_type_distributed(name: str) -> Condition:
-    """Return the condition that every node that is up has the registered version of a type, or has removed it."""
+    """Return a wait condition: every node that is up has applied the registration or removal of a type."""
 
     def check(view: ClusterView) -> Outcome:
         known = view.registered_types.get(name)

@@ -41,7 +41,7 @@ def replace_keys(view: ClusterView, change_context: ChangeContext) -> Transactio
 
 
 def _restart_warnings(view: ClusterView) -> list[Problem]:
-    """Return a warning if the only node that is up lacks the longer single-node lease, as in version 1.0."""
+    """Warn that groups will restart if the only running node lacks the extended single-node lease (as in 1.0)."""
     up = list(view.authority.up())
     runs = any(known.record.owner in up for known in view.assignments.values())
     if len(up) != 1 or not runs or view.authority.members[up[0]].record.lease_ms >= 1000 * SINGLE_NODE_LEASE_S:
@@ -63,7 +63,7 @@ def until_keys_replaced(view: ClusterView, done: ChangeResult) -> Condition:
 
 
 def newest_key_number(view: ClusterView) -> int:
-    """Return the number of the newest shared keys."""
+    """Return the generation number of the cluster's shared keys. It starts at 1, and each rotation raises it."""
     return view.key_change.record.number if view.key_change is not None else 1
 
 

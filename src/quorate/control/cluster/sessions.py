@@ -40,13 +40,13 @@ SESSION_ID_LENGTH: Final = 12
 EXTEND_INTERVAL_S: Final = 300.0
 """The minimum interval between extensions of a session, because each one is a write."""
 MAX_SESSIONS: Final = 20
-"""The maximum number of sessions per user. One more ends the oldest."""
+"""The maximum number of console sessions per user. A further sign-in ends the oldest session."""
 MAX_DELETIONS: Final = 100
-"""The maximum number of sessions, and of links, that one transaction deletes. Later ones delete the rest."""
+"""The maximum number of sessions, and of sign-in links, that one transaction deletes."""
 
 
 def token_hash(secret: str) -> str:
-    """Return the hash under which a session or link is stored. The secret is random, so it needs no salt."""
+    """Return the SHA-256 hash under which a session or sign-in token is stored. Random tokens need no salt."""
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
@@ -83,7 +83,6 @@ def set_password(
 
 
 def _higher_role_warnings(view: ClusterView, password: Password, now_s: float) -> tuple[Problem, ...]:
-    """Return a warning if a certificate gives the user a higher role than the password."""
     highest = max((password.role, *_certificate_roles(view, password.name, now_s)), key=lambda role: Role[role.upper()])
     if highest == password.role:
         return ()
@@ -96,7 +95,7 @@ def _certificate_roles(view: ClusterView, name: str, now_s: float) -> set[RoleNa
 
 
 def _role_of_certificates(view: ClusterView, name: str, now_s: float) -> str:
-    """Return the role of a user's valid certificates, or "" unless there is exactly one."""
+    """Return the role that all valid certificates of a user share, or "" if there are none or they differ."""
     roles = _certificate_roles(view, name, now_s)
     return roles.pop() if len(roles) == 1 else ""
 
@@ -115,7 +114,7 @@ def create_session(view: ClusterView, session: str, record: ConsoleSession) -> T
 
 
 def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSession, valid: Container[str]) -> list[str]:
-    """Return the sessions to delete when `new` starts: the user's oldest beyond the limit, then the invalid ones."""
+    """Return the sessions to delete at a sign-in: the user's oldest ones over the limit, then all invalid ones."""
     ended = {own for own, record in current.items() if not _is_valid(record, valid, new.began_s)}
     same = [own for own, record in current.items() if own not in ended and _is_of(record, new.name)]
     same.sort(key=lambda own: -current[own].began_s)
@@ -166,7 +165,7 @@ def valid_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLi
 def redeem_link(
     view: ClusterView, code: str, session: str, source: str, change_context: ChangeContext
 ) -> Transaction[ConsoleSession]:
-    """Sign in the owner of a link, and delete the link. Raises Refused."""
+    """Create a session for the user of a one-time sign-in link, and delete the link. Raises Refused."""
     known = valid_link(view, code, change_context.at_s)
     link, key = known.record, keys.SIGN_IN_LINK + code
     begun = create_session(
@@ -219,7 +218,7 @@ def list_sessions(context: ReadContext) -> SessionList:
 
 
 def session_deletions(view: ClusterView, name: str) -> list[Write]:
-    """Return the writes that delete a user's sessions and links, at most `MAX_DELETIONS` of each."""
+    """Return the writes that delete a user's sessions and sign-in links, at most `MAX_DELETIONS` of each."""
     sessions = (keys.SESSION + own for own, known in view.sessions.items() if _is_of(known.record, name))
     links = (keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _is_of(known.record, name))
     return [delete(key) for found in (sessions, links) for key in itertools.islice(found, MAX_DELETIONS)]

@@ -36,10 +36,7 @@ def stop_cluster(view: ClusterView, change_context: ChangeContext) -> Transactio
 def destroy_cluster(
     view: ClusterView, request: DestroyRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Stop every node and destroy the cluster.
-
-    The nodes archive their files. After that, their machines belong to no cluster.
-    """
+    """Stop every node and destroy the cluster. Each node archives its files, and then belongs to no cluster."""
     known = cluster_record(view)
     cluster = known.record
     if cluster.destroyed is not None:
@@ -79,7 +76,7 @@ def destroy_cluster(
 
 
 def until_all_nodes_left(view: ClusterView, done: ChangeResult) -> Condition:
-    """Return a condition that is met when every node has left, so that nothing of the cluster runs anywhere."""
+    """Return a wait condition that is met when every node has stopped and left the cluster."""
     del view, done
     return lambda view: "pending" if view.authority.up() else "done"
 
@@ -91,7 +88,6 @@ def still_up_warnings(view: ClusterView) -> tuple[Problem, ...]:
 
 
 def _stopping(view: ClusterView, at_s: float) -> tuple[list[Guard], list[Write]]:
-    """Return the guards and writes that stop every node that is up and is not already shutting down."""
     guards: list[Guard] = []
     writes: list[Write] = []
     for node in sorted(view.authority.up()):

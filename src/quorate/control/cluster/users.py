@@ -144,14 +144,13 @@ def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> 
 
 
 def revoke_remaining(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Revoke any access that a user gained during `revoke_user`. Change nothing if there is none."""
+    """Revoke any credentials that a user obtained concurrently with `revoke_user`. No-op if there are none."""
     if any(record.name.casefold() == name.casefold() for record in _access_records(view).values()):
         return revoke_user(view, name, change_context)
     return no_change(ChangeResult(id=name, name=name, changed=False))
 
 
 def _access_records(view: ClusterView) -> dict[str, UserCertificate | Password]:
-    """Return the certificates and passwords of all users, by store key."""
     return {
         **{keys.USER + key: known.record for key, known in sorted(view.users.items())},
         **{keys.PASSWORD + key: known.record for key, known in view.passwords.items()},
@@ -208,10 +207,6 @@ def user_problems(view: ClusterView, now_s: float) -> list[Problem]:
 
 
 def _warned_s(record: UserCertificate) -> float:
-    """Return how many seconds before expiry a certificate causes a warning.
-
-    That is 30 days, or the last quarter of the validity period if that is shorter.
-    """
     return min(WARN_DAYS, record.days / 4) * DAY_S
 
 
@@ -222,9 +217,9 @@ def server_key_hashes(view: ClusterView) -> tuple[str, ...]:
 
 
 def endpoints(view: ClusterView) -> tuple[str, ...]:
-    """Return the API URLs for a client context.
+    """Return the URLs at which clients can reach the API.
 
-    The cluster address comes first, because it is always on a working node.
+    The cluster's virtual IP comes first, because it is always on a working node.
     """
     port = next((known.record.api_port for known in view.nodes.values()), 0)
     found = (*((address, port) for address in cluster_addresses(view)), *api_addresses(view))

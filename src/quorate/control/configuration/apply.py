@@ -43,7 +43,6 @@ from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
 MAX_AUDIT_OBJECTS: Final = 50
-"""The maximum number of objects listed in the detail of an audit record."""
 
 
 def apply_configuration(
@@ -83,7 +82,7 @@ def _guarded(view: ClusterView, change: Transaction[ChangeResult]) -> Transactio
 def compare_configuration(
     view: ClusterView, wanted: Configuration, change_context: ChangeContext
 ) -> tuple[tuple[ObjectChange, ...], tuple[Problem, ...]]:
-    """Return what `apply_configuration` would change, and why it would be refused now."""
+    """Dry-run a configuration file: return the changes it would make, and the problems that would prevent them."""
     commands = _run_commands(view, FileInput(wanted), replace(change_context, preview=True))
     found = {one.key: one for one in _changed_objects(view, commands.combined)}
     for key in commands.undeletable:
@@ -111,7 +110,7 @@ def type_violations(view: ClusterView, wanted: Configuration, types: TypeCatalog
 
 
 def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeContext) -> FileCommands:
-    """Create first, then change, then delete, so that no object lacks one that it depends on."""
+    """Run the file's commands: create, then change, then delete, so that dependencies always exist."""
     commands = FileCommands(view, given, change_context)
     _check_names(commands)
     _change_settings(commands)
@@ -129,7 +128,6 @@ def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeCon
 
 
 def _check_names(commands: FileCommands) -> None:
-    """Add a problem for each duplicate name (case-insensitive) among objects of one kind."""
     wanted = commands.given.wanted
     sections: list[tuple[str, str, Iterable[str]]] = [
         ("group", "groups", wanted.groups),
@@ -148,7 +146,6 @@ def _check_names(commands: FileCommands) -> None:
 
 
 def _check_secrets(commands: FileCommands) -> None:
-    """Add a problem for each supplied secret that the file does not list."""
     wanted = commands.given.wanted
     for holder, secrets in commands.given.secrets.items():
         named = {
@@ -194,7 +191,6 @@ def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[O
 
 
 def _short(change: ObjectChange, after: Plain) -> ObjectChange:
-    """Shorten an object's diff: omit the defaults of a new object, and the fields of a removed one."""
     if change.action == "changed":
         return change
     shown = after.keys() - {"id", "name", "since_s"}

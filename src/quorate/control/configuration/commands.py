@@ -33,11 +33,11 @@ Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | C
 MANAGED_BY: Final = "managed_by"
 """The name of the label that says which configuration file manages an object."""
 IGNORE_AGENT: Final = "--ignore-agent"
-"""The only override option of other commands that `quorate apply` also has."""
+"""The only command-line option for overriding a refusal that `quorate apply` supports."""
 
 
 class FileInput(LocalValue):
-    """A parsed configuration file, and the other inputs that its commands need."""
+    """The input of `quorate apply`: the parsed configuration file, its secrets, and preflight results."""
 
     wanted: Configuration
     is_complete: bool = True
@@ -68,13 +68,13 @@ class FileCommands:
 
     @property
     def view(self) -> ClusterView:
-        """Return the cluster as it will be after the commands that have run."""
+        """Return the cluster state with the writes of all commands so far applied."""
         return self.combined.view
 
     def run(self, path: str, command: Callable[..., Transaction[ChangeResult]], *given: object, part: str = "") -> bool:
-        """Run a command for the object at this path of the file. Return False if the command was refused.
+        """Run a command for the object at `path` in the configuration file. Return False if it was refused.
 
-        `part` distinguishes several new objects at one path, because each needs its own id.
+        The id of a new object is derived from `path` and `part`, so `part` must differ between objects at one path.
         """
         own = str(uuid5(UUID(self._change_context.id), path + part))
         try:
@@ -126,12 +126,12 @@ class FileCommands:
         return {**{n: v for n, v in settings.items() if n != MANAGED_BY}, **({MANAGED_BY: label} if label else {})}
 
     def supplied_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:
-        """Return the supplied values of the secrets that an object lists in the file. Each is one line."""
+        """Return the values that the user supplied for an object's `listed` secrets (the first line of each)."""
         given = self.given.secrets.get(name, {})
         return {own: given[own][0] for own in listed if own in given}
 
     def add_secret_placeholders(self, path: str, key: str, names: Iterable[str]) -> None:
-        """Add placeholders for secrets whose values have not been supplied. The warnings say how to set them."""
+        """Add empty placeholders for an object's secrets that have no value yet, and warn that they must be set."""
         known = cached_spec(self.view, key)
         missing = {name: Secret() for name in names if known is not None and name not in known.record.secrets}
         if missing:
@@ -145,7 +145,6 @@ def with_resets(kind: PropertyClass, settings: Settings) -> Settings:
 
 
 def _with_file_path(path: str, problem: Problem) -> Problem:
-    """Return a problem with its path in the file."""
     where = problem.where.removeprefix("common.")
     if ".resources." not in path:
         where = where.removeprefix("properties.")

@@ -19,7 +19,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def delete_unlisted(commands: FileCommands) -> None:
-    """Delete the objects that this file manages but no longer lists. Do nothing if it has no `managed_by`."""
+    """Delete objects that carry the file's `managed_by` label but are no longer in it. No-op without a label."""
     wanted, view = commands.given.wanted, commands.view
     if not wanted.managed_by or not commands.given.is_complete:
         return
@@ -75,7 +75,6 @@ def _delete(
 
 
 def _dependents_first(found: list[ResourceSpec]) -> list[ResourceSpec]:
-    """Sort resources so that each comes before those that it depends on."""
     ordered, left = list[ResourceSpec](), {spec.id: spec for spec in found}
     while left:
         needed = {own for spec in left.values() for own in providers(spec.depends_on)}

@@ -99,7 +99,6 @@ def current_configuration(
 
 
 def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
-    """Return the configuration with the settings of the cluster, its nodes and its networks."""
     address, settings = cluster_address(view), non_default_settings(view.cluster_spec, CLUSTER_PROPERTIES)
     nodes = {spec.name: non_default_settings(spec, NODE_PROPERTIES) for spec in _sorted(view.nodes.values())}
     networks = {}
@@ -117,7 +116,7 @@ def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
 
 
 def secret_commands(view: ClusterView, configuration: Configuration) -> list[str]:
-    """Return, for each secret that the configuration lists, the command that sets it."""
+    """Return, for each secret that the configuration lists, the CLI command that sets its value."""
     resources = {full_name(group, name) for group, one in configuration.groups.items() for name in one.resources}
     holders = [spec for spec in _sorted(view.stored_resources.values()) if view.full_name(spec) in resources]
     devices = [spec for spec in _sorted(view.fence_devices.values()) if spec.name in configuration.fence_devices]
@@ -132,7 +131,7 @@ def desired_state(view: ClusterView, group: str) -> DesiredState:
 
 
 def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:
-    """Return the file entry for a group, without its resources."""
+    """Return a group's entry for a configuration file, without its resources."""
     settings = non_default_settings(spec, GROUP_PROPERTIES)
     if spec.preferred_owners:
         settings["preferred_owners"] = [node_name(view, node) for node in spec.preferred_owners]
@@ -140,7 +139,7 @@ def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:
 
 
 def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> ResourceEntry:
-    """Return the file entry for a resource. If this node lacks its type, the type's defaults are not omitted."""
+    """Return a resource's entry for a configuration file. Its type's defaults are omitted if the type is known."""
     manifest = types.find(spec.type)
     names = {own: known.name for own, known in view.resources_of.get(spec.group, {}).items()}
     return ResourceEntry(
@@ -159,7 +158,7 @@ def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) 
 
 
 def set_entry(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
-    """Return the file entry for a group set."""
+    """Return a group set's entry for a configuration file."""
     groups = tuple(view.groups[own].record.name for own in spec.groups if own in view.groups)
     return GroupSetEntry(
         settings=non_default_settings(spec, SET.settable), groups=groups, depends_on=_waits_for(view, spec)
@@ -167,7 +166,7 @@ def set_entry(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
 
 
 def fence_entry(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
-    """Return the file entry for a fence device."""
+    """Return a fence device's entry for a configuration file."""
     return FenceDeviceEntry(
         agent=spec.agent,
         plugs={node_name(view, int(node)): plug for node, plug in sorted(spec.plugs.items())},
@@ -183,7 +182,7 @@ def fence_entry(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
 
 
 def receiver_entry(spec: AlertReceiver) -> AlertReceiverEntry:
-    """Return the file entry for an alert receiver."""
+    """Return an alert receiver's entry for a configuration file."""
     settings = {name: getattr(spec, name) for name in alert_receivers.SETTINGS}
     return AlertReceiverEntry(secrets=tuple(sorted(spec.secrets)), **settings)
 

@@ -24,7 +24,7 @@ from quorate.schema.groups import NewGroup
 
 
 def change_checks(commands: FileCommands) -> None:
-    """Create or update the checks of the file."""
+    """Create or update the node health checks listed in the configuration file."""
     for name, entry in commands.given.wanted.checks.items():
         known, path = commands.view.checks.get(name.casefold()), f"checks.{name}"
         label = commands.with_managed_by(
@@ -38,7 +38,7 @@ def change_checks(commands: FileCommands) -> None:
 
 
 def change_groups(commands: FileCommands) -> None:
-    """Create or update the groups of the file, without their resources and dependencies."""
+    """Create or update the groups listed in the configuration file, without their resources and dependencies."""
     for name, entry in commands.given.wanted.groups.items():
         view, path = commands.view, f"groups.{name}"
         spec = view.find(view.groups, name)
@@ -50,7 +50,7 @@ def change_groups(commands: FileCommands) -> None:
 
 
 def change_group_dependencies(commands: FileCommands) -> None:
-    """Set the dependencies of each group of the file."""
+    """Set the dependencies of each group listed in the configuration file."""
     wanted = commands.given.wanted.groups.items()
     commands.run_avoiding_cycles(partial(_change_dependency, commands, name, entry) for name, entry in wanted)
 
@@ -64,7 +64,7 @@ def _change_dependency(commands: FileCommands, name: str, entry: GroupEntry) -> 
 
 
 def change_group_states(commands: FileCommands) -> None:
-    """Start and stop the groups whose desired state is not the one in the file."""
+    """Start or stop each group whose desired state differs from the one in the configuration file."""
     for name, entry in commands.given.wanted.groups.items():
         spec = commands.view.find(commands.view.groups, name)
         if spec is not None and entry.state not in {None, desired_state(commands.view, spec.id)}:
@@ -73,7 +73,7 @@ def change_group_states(commands: FileCommands) -> None:
 
 
 def change_group_sets(commands: FileCommands) -> None:
-    """Create or update the group sets of the file.
+    """Create or update the group sets listed in the configuration file.
 
     A group can be in only one set, so groups leave their previous sets before any set gets new groups.
     """
@@ -108,7 +108,7 @@ def _release_groups(commands: FileCommands, wanted: dict[str, GroupSetEntry]) ->
 
 
 def change_fence_devices(commands: FileCommands) -> None:
-    """Create or update the fence devices of the file."""
+    """Create or update the fence devices listed in the configuration file."""
     for name, entry in commands.given.wanted.fence_devices.items():
         _fence_device(commands, name, entry)
 
@@ -135,7 +135,7 @@ def _fence_device(commands: FileCommands, name: str, entry: FenceDeviceEntry) ->
 
 
 def change_alert_receivers(commands: FileCommands) -> None:
-    """Create or update the alert receivers of the file."""
+    """Create or update the alert receivers listed in the configuration file."""
     for name, entry in commands.given.wanted.alert_receivers.items():
         _alert_receiver(commands, name, entry)
 

@@ -22,8 +22,6 @@ from quorate.schema.resources import NewCheckpoint, NewResource, ResourceChange
 
 
 class _Member(LocalValue):
-    """A resource of the file, with its group."""
-
     group: str
     name: str
     entry: ResourceEntry
@@ -42,7 +40,7 @@ class _Member(LocalValue):
 
 
 def change_resources(commands: FileCommands) -> None:
-    """Create or update the resources of the file. All are created before any dependencies are set."""
+    """Create or update the resources in the configuration file. All are created before dependencies are set."""
     ready = [
         (member, settings)
         for member in _members(commands.given.wanted)

@@ -1,4 +1,4 @@
-"""Determine which groups a change in the store affects in the API's responses."""
+"""Track which groups each store update affects, so that API clients can refresh only those."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from quorate.schema.events import StoreChange
 
 CHANGES_KEPT: Final = 200
 _IGNORED_PREFIXES: Final = (keys.AUDIT, keys.PAST, keys.NAME, keys.SESSION, keys.SIGN_IN_LINK, keys.PLANNED_MOVES)
-"""Prefixes of keys that no cluster-wide view shows."""
+"""Prefixes of store keys whose changes are not reported, because no cluster-wide API view shows them."""
 
 
 class ChangedGroups:
@@ -24,7 +24,7 @@ class ChangedGroups:
         self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=CHANGES_KEPT)
 
     def record(self, number: int, view: ClusterView, changed: Iterable[str] | None) -> None:
-        """Record change `number`. `changed` contains the changed keys, or is None if any may have changed."""
+        """Record the groups affected by store update `number`. `changed` lists its keys, or is None if unknown."""
         groups, others = set[str](), changed is None
         for key in changed or ():
             if key.startswith(_IGNORED_PREFIXES):
@@ -41,7 +41,7 @@ class ChangedGroups:
         self._kept.append((number, self._last))
 
     def since(self, number: int) -> StoreChange:
-        """Return all changes after change `number`, merged into one."""
+        """Return one merged summary of all store updates after update `number`."""
         found = [change for at, change in self._kept if at > number]
         is_complete = len(self._kept) < CHANGES_KEPT or self._kept[0][0] <= number + 1
         return StoreChange(
@@ -53,7 +53,6 @@ class ChangedGroups:
 
 
 def _group_of(view: ClusterView, key: str) -> str:
-    """Return the id of the group that a key belongs to, or ""."""
     for prefix in (keys.SPEC_RESOURCE, keys.REPLICATION):
         if key.startswith(prefix):
             return _group_of_resource(view, key.removeprefix(prefix))

@@ -46,7 +46,7 @@ class EventDetector:
         """The number of groups that each change moved, by revision."""
 
     def describe(self, view: ClusterView, changed: Iterable[str] | None) -> list[ClusterEvent]:
-        """Return the events since the last call, for objects with these store keys. None means all keys."""
+        """Return the cluster events since the last call. `changed` lists the changed store keys; None means all."""
         if changed is None:
             found = list(self._describe_all(view))
             found += self._specifications.describe(view, None)
@@ -81,10 +81,7 @@ class EventDetector:
         yield from self._networks.describe(view)
 
     def _describe_membership(self, view: ClusterView) -> list[ClusterEvent]:
-        """Return an event that lists all nodes that are up, if this list has changed.
-
-        A transaction that affects several nodes still gives only one event.
-        """
+        """Return one event that lists the nodes that are up, if that set has changed."""
         up = frozenset(view.authority.up())
         if up == self._up:
             return []
@@ -136,10 +133,6 @@ class EventDetector:
         yield ClusterEvent("coordinator_changed", node_name(view, known.record.node), data)
 
     def _describe_node_list(self, view: ClusterView, node: int) -> Iterator[ClusterEvent]:
-        """Report that a node was added, renamed or evicted.
-
-        The list of nodes also contains nodes that belong to the cluster but were never up.
-        """
         known, previous = view.nodes.get(node), self._nodes.get(node)
         if known is None:
             if previous is not None:
@@ -168,7 +161,6 @@ class EventDetector:
             yield ClusterEvent("quarantine_cleared", name, {"node": node})
 
     def _describe_incidents(self, view: ClusterView) -> Iterator[ClusterEvent]:
-        """Report each new incident in one sentence."""
         for incident in sorted(view.incidents.keys() - self._incidents):
             record = view.incidents[incident].record
             data: EventData = {"incident": record.id, "cause": record.cause, "duration_ms": record.duration_ms}
@@ -177,7 +169,6 @@ class EventDetector:
         self._incidents = set(view.incidents)
 
     def _describe_moves(self, view: ClusterView) -> Iterator[ClusterEvent]:
-        """Report the outcome of requested moves."""
         now = {revision: known.record.total for revision, known in view.planned_moves.items()}
         for revision in sorted(revision for revision, total in now.items() if self._moves.get(revision) != total):
             params = {"summary": moves_sentence(view, view.planned_moves[revision].record)}

@@ -34,7 +34,7 @@ class SpecEvents:
         self._known: dict[str, Value] = {}
 
     def describe(self, view: ClusterView, changed: Iterable[str] | None) -> Iterator[ClusterEvent]:
-        """Return the events since the last call, for specs with these store keys. None means all keys."""
+        """Yield events for the specs changed since the last call. `changed` lists their store keys; None means all."""
         wanted = set(self._known) | set(_all(view)) if changed is None else set(changed)
         for key in sorted(wanted):
             found = spec_class_of(key)
@@ -77,7 +77,6 @@ def _compare(view: ClusterView, kind: str, now: Value, before: Value) -> Iterato
 
 
 def _name(record: Value) -> str:
-    """Return the name of the object, or "" for the quorum settings, which have none."""
     return getattr(record, "name", "")
 
 

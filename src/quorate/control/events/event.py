@@ -28,7 +28,7 @@ class ClusterEvent(NamedTuple):
 
     @property
     def kind(self) -> str:
-        """The kind of the event. Events of one kind can have different texts."""
+        """The event's code without its variant suffix: `network_state` for `network_state.down`."""
         return self.code.partition(".")[0]
 
     @property

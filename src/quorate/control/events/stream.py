@@ -41,7 +41,7 @@ class EventBus:
     """Delivers the events of one node to its subscribers. Use it from a single event loop."""
 
     def __init__(self, run: str, *, kept: int = EVENTS_KEPT) -> None:
-        """Create an empty event stream. `run` identifies this run of the daemon."""
+        """Create an empty event stream. `run` is unique for each start of the daemon, and prefixes all event ids."""
         self._run = run
         self._recent_events: deque[Event] = deque(maxlen=kept)
         self._last = 0
@@ -89,7 +89,7 @@ class EventBus:
         await self._next_change.wait()
 
     def since(self, after: str) -> list[Event]:
-        """Return the events after the one with this id. The cost depends only on their number."""
+        """Return the events after the given event id, or one `reconnected` event if that id is not in the buffer."""
         at, before_oldest = self._number(after), self._last - len(self._recent_events)
         if at is None or at < before_oldest:
             # An id from another node or run says nothing about the events here, so none are replayed.

@@ -38,16 +38,16 @@ class Caller(LocalValue):
     is_forwarded: bool = False
     """True if another node authenticated the caller and forwarded the request."""
     is_console: bool = False
-    """True if the caller is this node's console, without a user session."""
+    """True if the caller is this node's web console process, without a user session."""
     key: str = ""
     """The SHA-256 hash of the caller's public key. Empty if the request came over the local Unix socket."""
     credential: str = ""
-    """The password, certificate or node that grants access. Empty for local root and for unauthenticated clients."""
+    """The id of the password, certificate or node that grants access. Empty for local root and anonymous callers."""
 
 
 UNKNOWN_CALLER = Caller("", Role.NOBODY)
 CONSOLE = Caller("", Role.NOBODY, is_console=True)
-"""This node's console. It has no rights of its own, but can sign users in and send requests in their sessions."""
+"""The identity of the web console process. It has no role, but can sign users in and relay their requests."""
 
 
 def caller_with_key(key: str, nodes: Iterable[NodeSpec], users: Mapping[str, UserCertificate], now_s: float) -> Caller:

@@ -1,4 +1,4 @@
-"""Warn that cluster-managed systemd units stay blocked on a machine that leaves the cluster (decision 0207)."""
+"""Warn that cluster-managed systemd units cannot start on a machine that left the cluster (decision 0207)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,6 @@ from quorate.model.text.formatting import join_names
 
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
-    """Return a warning if the cluster manages systemd units. `machines` names the machines that leave."""
+    """Return a warning that cluster-managed systemd units, if any, cannot be started on the departing `machines`."""
     units = sorted(units_of(known.record for known in view.stored_resources.values()))
     return [warning("units_stay_blocked", where="node", machines=machines, units=join_names(units))] if units else []

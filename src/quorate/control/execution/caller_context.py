@@ -25,17 +25,15 @@ from quorate.ports.store import Store
 
 
 def context_for(caller: Caller, context: Context) -> Context:
-    """Return the context for one request.
+    """Return a proxy of the node's `Context` that enforces the caller's permissions during one request.
 
-    It writes only while the caller has access. For non-administrators, it finds only types that are installed or in
-    use.
+    Writes fail once the caller's access is revoked. Non-administrators can look up only resource types that are
+    installed or in use.
     """
     return cast("Context", _LimitedContext(context, caller))
 
 
 class _LimitedContext:
-    """A proxy for a `Context`, with a restricted type catalog and store."""
-
     def __init__(self, context: Context, caller: Caller) -> None:
         self._context = context
         if caller.role < Role.ADMINISTRATOR:
@@ -71,7 +69,7 @@ class _KnownTypes:
         return "only an administrator can make a node run code"
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
-        """Return None. An agent validates values as root, so it is only given an administrator's input."""
+        """Skip validation: resource agents validate as root, so only an administrator's input may reach them."""
         del type_name, name, values
         return None
 
@@ -82,7 +80,6 @@ class _KnownTypes:
         return tuple(name for name in self._installed if text.casefold() in name.casefold())
 
     def _known_name(self, type_name: str) -> str:
-        """Return the name under which a type is used or installed, or ""."""
         if type_name in self._used or type_name.replace(AGENT_TYPES, "ocf:", 1) in self._installed:
             return type_name
         built_in = type_name.casefold().replace(" ", "_")  # WSFC has names such as `IP Address`
@@ -112,22 +109,22 @@ class _CallerStore:
     def __init__(self, context: Context, caller: Caller) -> None:
         self._context, self._caller = context, caller
         self._pending_guard: tuple[Guard, ...] = ()
-        """The guard of the last transaction, if that got no response."""
+        """The access guard of the last transaction, while its outcome is unknown."""
 
     async def read(
         self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
     ) -> StoreSnapshot:
-        """See `Store.read`."""
+        """Read keys and prefixes from the underlying store, without restriction."""
         return await self._context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
 
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
-        """See `Store.watch`."""
+        """Watch a key prefix in the underlying store, without restriction."""
         return self._context.store.watch(prefix, after_revision=after_revision)
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
-        """See `Store.commit`. Raises Refused if the cache shows that the caller has lost access.
+        """Commit a transaction, guarded by the caller's credential. Raises Refused if access was revoked.
 
-        If the cache does not show that yet, the transaction fails like any other conflict.
+        If the cache does not show the revocation yet, the transaction fails like any other conflict.
         """
         # Resend an unacknowledged transaction unchanged: it may have been committed, so a refusal could be wrong.
         own = self._pending_guard = self._pending_guard or await self._access_guard()

@@ -63,7 +63,7 @@ class ChangeResult(Value, frozen=True, kw_only=True):
     operation: str = ""
     """The id of the move or drain that the change started."""
     left: int = 0
-    """The node that the group leaves, if the change moves a group."""
+    """The number of the source node, if the change moves a group."""
     warnings: tuple[Problem, ...] = ()
     objects: tuple[ObjectChange, ...] = ()
     """What changes in each object, if the change comes from a configuration file."""
@@ -87,7 +87,7 @@ def no_change(result: A) -> Transaction[A]:
 def audited(
     change: Transaction[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
 ) -> Transaction[ChangeResult]:
-    """Return the transaction with an audit record about the object named in its result."""
+    """Return the transaction with an audit record added. The object's id and name come from its result."""
     done = change.result
     return with_audit_record(
         change,

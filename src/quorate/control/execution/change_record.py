@@ -28,13 +28,13 @@ DETAIL_LENGTH: Final = 300
 
 
 def audit_id(change: Transaction[A]) -> str:
-    """Return the id of a change, or "" if the transaction has no audit record."""
+    """Return the id of the transaction's audit record, or "" if it has none."""
     found = (g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT))
     return next(found, "").removeprefix(keys.AUDIT)
 
 
 def with_previous_values(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
-    """Return the transaction with one more record: the old and new values of the specs that it changes."""
+    """Return the transaction with a history record added: the old and new values of the specs that it changes."""
     own = audit_id(change)
     if not own:
         return change
@@ -64,7 +64,6 @@ def with_previous_values(view: ClusterView, change: Transaction[A]) -> Transacti
 
 
 def _with_values(view: ClusterView, write: Write, edits: Iterable[Edit]) -> Write:
-    """Put the new values into the detail of an audit record, if it is about settings and has no detail yet."""
     assert isinstance(write, Put), write
     record = decode(write.value, AuditRecord, write.key)
     if record.detail or record.verb not in {"set", "change", "set-dependency"}:

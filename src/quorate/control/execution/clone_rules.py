@@ -20,7 +20,10 @@ _STORED_ONCE = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.INTENT_GROUP)
 
 
 def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalogue) -> list[Problem]:
-    """Return the clone-related problems that these writes would add. Every change of a resource writes its group."""
+    """Return the violations of the rules for cloned groups that these store writes would introduce.
+
+    Only writes of group specs trigger the check, because every change of a resource also rewrites its group's spec.
+    """
     wrong = [one.key for one in writes if AT in one.key and one.key.startswith(_STORED_ONCE)]
     assert not wrong, f"an instance has no records of its own: {wrong}"
     of_groups = [one for one in writes if one.key.startswith(keys.SPEC_GROUP)]
@@ -61,7 +64,7 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
-    """Yield a problem for each health check with which all instances would probe the one node that has a virtual IP."""
+    """Reject health checks of clone instances that target a virtual IP, since all would probe the same node."""
     members = (spec for group in view.cloned_groups.values() for spec in view.resources_of.get(group.id, {}).values())
     for spec in (one for one in members if one.health_check):
         addresses = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))

@@ -31,7 +31,7 @@ class TransactionBuilder(MutableState):
     """The resources as they were before a command that warned about a stale health check."""
 
     def add(self, build: Transaction[ChangeResult]) -> None:
-        """Add the transaction of one more command.
+        """Merge one command's transaction into the combined one.
 
         Guards on keys that an earlier command wrote are dropped, because they always hold.
         """
@@ -54,7 +54,7 @@ class TransactionBuilder(MutableState):
         self.view.apply_writes(values)
 
     def build(self, result: ChangeResult) -> Transaction[ChangeResult]:
-        """Return the combined transaction, without warnings about health checks that a later command has fixed."""
+        """Return the combined transaction. Stale-health-check warnings that a later command resolved are dropped."""
         stale = {
             one.what
             for before in self.previous_resources.values()

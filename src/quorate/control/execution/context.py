@@ -42,14 +42,11 @@ class CacheChanges(Protocol):
         """Return True if no more changes will come, because the daemon is stopping."""
 
     async def wait_for_change(self) -> None:
-        """Wait for the next change."""
+        """Wait until the cache next changes."""
 
 
 class Context(ReadContext, Protocol):
-    """The access that commands and queries have to one node.
-
-    Both read from the cache. Commands write to the store.
-    """
+    """The interface through which API commands and queries use the local node: cache, store and services."""
 
     @property
     def store(self) -> Store:
@@ -89,7 +86,7 @@ class Context(ReadContext, Protocol):
 
     @property
     def plan_lock(self) -> asyncio.Lock:
-        """Return the lock that a request holds while it plans and commits a configuration file."""
+        """Return the lock that serializes `quorate apply` requests on this node."""
 
     def caller_with_key(self, key: str) -> Caller:
         """Return the node or user whose public key has this SHA-256 hash, or else a caller without a role."""
@@ -98,7 +95,7 @@ class Context(ReadContext, Protocol):
         """Return the latest report of this node's sentinel, or None if the sentinel has not reported yet."""
 
     def paths(self) -> tuple[PathState, ...]:
-        """Return every path to another node, as this node's sentinel last reported it."""
+        """Return the state of each heartbeat path to the other nodes, as last reported by this node's sentinel."""
 
     @property
     def measurements(self) -> Measurements:
@@ -108,10 +105,7 @@ class Context(ReadContext, Protocol):
         """Return True if this node acts as coordinator."""
 
     async def check_storage(self, kind: StorageKind, path: str) -> tuple[Problem, ...]:
-        """Return every reason why this node cannot use a disk or directory as quorum storage.
-
-        The check does not disturb other users of the storage.
-        """
+        """Test a disk or directory as quorum storage, and return the problems. Other users of it are not disturbed."""
 
     async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
         """Run a resource type's preflight check for a new resource on this node. Return None on timeout."""
@@ -132,15 +126,15 @@ class Context(ReadContext, Protocol):
         """Return this node's most recent log lines about a resource, without secrets."""
 
     async def machine_facts(self, wait_s: float) -> MachineFacts:
-        """Return what this node knows about its machine. Wait at most `wait_s` for its etcd member."""
+        """Return diagnostic facts about this machine, waiting at most `wait_s` seconds for its etcd member."""
 
     async def send_probes(self, plan: ProbePlan) -> SentProbes:
-        """Send probe packets to machines that want to join. Send none if the plan is invalid."""
+        """Send network probe packets to machines that want to join the cluster. Send none if `plan` is invalid."""
 
     async def newest_witness_log(self, log: MemberLog, *, note: bool) -> MemberLog:
-        """Return the newest Raft log position of the witness host's etcd member that this node knows.
+        """Return the highest Raft log position that this node has recorded for the witness host's etcd member.
 
-        `log` is the position that the witness host reports. With `note`, this node records it.
+        `log` is the position that the witness host reports now. If `note` is True, this node records it.
         """
 
     @property
@@ -177,10 +171,10 @@ class Signer(Protocol):
         """Return True if a PEM certificate and a PEM private key can be parsed and match."""
 
     def shared_keys(self) -> NodeKeys:
-        """Return the shared keys, which all nodes have."""
+        """Return the cluster-wide keys that every node holds."""
 
     def credentials(self, certificate_request: str, node: NodeSpec) -> Credentials:
-        """Sign the certificates of a node, and add the files that a voter needs."""
+        """Sign a node's certificates from its CSR, and return them with the files that an etcd voter needs."""
 
     def user_certificate(self, certificate_request: str, name: str, expires_s: int) -> tuple[str, str]:
         """Sign a user's certificate. Return it and the node CA's certificate, both in PEM format."""

@@ -26,12 +26,12 @@ def certificate_credential(key: str, certificate: UserCertificate) -> str:
 
 
 def node_credential(node: int) -> str:
-    """Return the credential id of a node, and of root on it. Node numbers are never reused."""
+    """Return the credential id under which a node, or its root user, has access. Node numbers are never reused."""
     return f"node {node}"
 
 
 def valid_credentials(view: ClusterView, now_s: float) -> dict[str, Guard]:
-    """Return the currently valid credentials, each with a guard that its record is unchanged."""
+    """Map each currently valid credential id to a transaction guard that fails if its record changes."""
     users = ((key, known) for key, known in view.users.items() if known.record.expires_s > now_s)
     return {
         **{password_credential(one.record): guard(keys.PASSWORD + name, one) for name, one in view.passwords.items()},

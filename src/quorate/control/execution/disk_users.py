@@ -15,7 +15,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem for each disk that this spec newly gives to a resource, and that is already in use."""
+    """Return a problem for each disk newly assigned to this resource that another resource or the quorum uses."""
     current, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
     for name, disk in _disks(types, spec).items():
         if current is None or current.record.properties.get(name) != disk:
@@ -35,7 +35,6 @@ def disk_in_use_problems(view: ClusterView, types: TypeCatalogue, disk: str, whe
 
 
 def _disks(types: TypeCatalogue, spec: ResourceSpec) -> dict[str, str]:
-    """Return the names of the disks of a resource, by property."""
     manifest = types.find(spec.type)
     if manifest is None or manifest.resource_class is not ResourceClass.STORAGE:
         return {}

@@ -57,7 +57,7 @@ class CommittedChange(LocalValue, Generic[A]):
 
 
 class TemporarilyRefused(Exception):
-    """Raised if a valid request changed nothing. The same request may succeed later."""
+    """Raised if a valid request failed for a transient reason. Nothing was changed, and a retry may succeed."""
 
     def __init__(self, refused: Refused) -> None:
         super().__init__(str(refused))
@@ -94,7 +94,7 @@ def changed_view(view: ClusterView, change: Transaction[A]) -> ClusterView:
 
 
 def with_spec_order_guard(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
-    """Serialize spec changes: add a guard that fails if any spec has changed since `view`.
+    """Add a guard that fails if any spec has changed since `view`, so that spec changes are serialized.
 
     Rules such as "no two databases share a directory" depend on objects that the transaction does not write.
     """
@@ -108,7 +108,7 @@ def with_spec_order_guard(view: ClusterView, change: Transaction[A]) -> Transact
 def new_change_context(
     context: Context, author: str, reason: str, *, preview: bool = False, change_id: str = ""
 ) -> ChangeContext:
-    """Return a `ChangeContext` with new ids. With `change_id`, the change gets this id."""
+    """Return the `ChangeContext` for a new command, with fresh ids. `change_id` overrides the audit record's id."""
     at_s = context.wall_time_s()
     return ChangeContext(
         author=author,
@@ -133,7 +133,7 @@ async def execute(context: Context, command: Command[A], change_context: ChangeC
 
 
 async def start_change(context: Context, command: Command[A], change_context: ChangeContext) -> CommittedChange[A]:
-    """Like `execute`, but also return the revision, so that the caller can wait for the effects."""
+    """Run and commit a command like `execute`, but return the store revision as well as the result."""
 
     def without_snapshot(view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext) -> Transaction[A]:
         del snapshot
@@ -145,7 +145,7 @@ async def start_change(context: Context, command: Command[A], change_context: Ch
 async def execute_with_snapshot(
     context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
 ) -> A:
-    """Execute a command that needs keys which are not cached.
+    """Run and commit a command that also needs `read_keys`, store keys which the cache does not hold.
 
     Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown.
     """
@@ -194,17 +194,16 @@ async def _execute(
 
 
 def with_damaged_revisions(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
-    """Return guards that let a transaction overwrite corrupt records.
+    """Return the guards, with those on corrupt records replaced by a check of the record's actual revision.
 
-    The cache has no version of a corrupt record, or only the last readable one, so the command's own guards would never
-    hold.
+    The cache lacks the current version of a corrupt record, so the original guard would never hold, and the record
+    could not be overwritten.
     """
     revisions = ((g, view.corrupt_revision(g.key)) for g in guards)
     return tuple(g if revision is None else Unchanged(g.key, revision) for g, revision in revisions)
 
 
 def _was_already_written(committed: CommitResult, change: Transaction[A]) -> bool:
-    """Return True if an earlier attempt committed this transaction, because its audit record exists."""
     audit = {g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)}
     return any(item.key in audit for item in committed.current)
 
@@ -262,7 +261,6 @@ async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
 
 
 async def _find_written(context: Context, change: Transaction[A]) -> CommitResult | None:
-    """Return the commit result if the transaction's audit record exists, otherwise None."""
     audit = [g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)]
     try:
         snapshot = await context.store.read(keys=audit)

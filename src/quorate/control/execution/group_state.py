@@ -30,9 +30,9 @@ _STATES_BY_ACTIVITY = ("unable_to_stop", "online", "starting", "stopping", "fail
 
 
 def representative_resource(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
-    """Return the resource of the clone instance that represents all instances, preferably a running one.
+    """For a resource of a cloned group, return its counterpart in the most active instance, for display.
 
-    Return the resource itself if its group is not cloned.
+    For any other resource, return the resource itself.
     """
     nodes = sorted(view.instances.get(resource.group, ()))
     instances = [known.record for node in nodes if (known := view.resources.get(instance_id(resource.id, node)))]
@@ -42,15 +42,15 @@ def representative_resource(view: ClusterView, resource: ResourceSpec) -> Resour
 
 
 def assignment_of(view: ClusterView, group: str) -> Assignment | None:
-    """Return the assignment of the group, which names its owner. Return None if the group has no assignment."""
+    """Return the coordinator's record of which node owns the group, or None if the group has not been placed."""
     known = view.assignments.get(group)
     return known.record if known else None
 
 
 def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
-    """Return the last status of a resource that its owner reported in its current incarnation.
+    """Return the status of a resource as last reported by its owner node.
 
-    Without such a report, the resource counts as offline (rule 14).
+    If the owner has not reported since it last joined, the resource is considered offline (rule 14).
     """
     resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
     status = last_report(view, resource.group)
@@ -59,10 +59,10 @@ def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus
 
 
 def last_report(view: ClusterView, group: str) -> GroupStatus | None:
-    """Return the owner's last report on the group in its current incarnation, even under an older assignment.
+    """Return the group status that its owner last reported since joining, or None.
 
-    Decisions use only reports under the current assignment (`ClusterView.fact`). For display, the last report is
-    better: a group that must leave its node is still in the state that its owner reported a moment ago.
+    The report may predate the group's current assignment, so it is meant for display. Decisions use only reports under
+    the current assignment.
     """
     assignment = assignment_of(view, group)
     known = view.facts.get((assignment.owner, group)) if assignment is not None else None
@@ -72,10 +72,10 @@ def last_report(view: ClusterView, group: str) -> GroupStatus | None:
 
 
 def is_acknowledged(view: ClusterView, group: str) -> bool:
-    """Return True if the owner has seen the group's current intent, and has reported on the group since.
+    """Return True if the group's owner has reported a status since the group's desired state last changed.
 
     Without this check, a group that was just started and then stopped could look offline too early. Also return True if
-    the group has no live owner, because then nobody has to acknowledge the intent.
+    the group has no live owner, because then nobody has to acknowledge the change.
     """
     if instances := view.instances.get(group):
         return all(is_acknowledged(view, instance) for instance in instances.values())
@@ -92,7 +92,7 @@ def is_acknowledged(view: ClusterView, group: str) -> bool:
 def shown_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the status of a resource for display.
 
-    This is what the owner last reported, unless the owner's incarnation is over (rule 14).
+    This is what its owner node last reported, unless that node has failed or lost its lease since (rule 14).
     """
     resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)

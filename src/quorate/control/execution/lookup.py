@@ -36,7 +36,7 @@ def require(find: Callable[[ClusterView, str, list[Problem]], T | None], view: C
 
 
 def find_group(view: ClusterView, name: str, problems: list[Problem], where: str = "group") -> GroupSpec | None:
-    """Return the stored group with this name or id. A clone instance is refused: it has no records of its own."""
+    """Return the group with this name or id, or add a problem and return None. Clone instance names are rejected."""
     found = view.stored_groups.get(name)
     spec = found.record if found else view.find(view.stored_groups, name)
     if spec is None and (instance := parse_instance_name(view, name)) is not None:
@@ -108,7 +108,7 @@ def find_resource(
 
 
 MAX_DIGITS: Final = 18
-"""The maximum number of digits in any number that Quorate uses."""
+"""The maximum number of digits that `parse_uint` accepts."""
 
 
 def parse_uint(text: str) -> int | None:
@@ -147,7 +147,7 @@ LAST: Final = "last"
 def find_incident(
     view: ClusterView, incident: str, problems: list[Problem], where: str = "incident"
 ) -> Incident | None:
-    """Return the incident with this id, or the newest one for `LAST`."""
+    """Return the incident with this id (`last` means the newest), or add a problem and return None."""
     newest = max(view.incidents, key=incident_sort_key, default="")
     found = view.incidents.get(newest if incident == LAST else incident)
     if found is None:
@@ -223,7 +223,7 @@ def guard_group(view: ClusterView, group: str) -> Guard:
 
 
 def guard_intent(view: ClusterView, group: str) -> Guard:
-    """Return a guard that the group's intent is unchanged."""
+    """Return a transaction guard that fails if the group's intent (its desired-state record) has changed."""
     known = view.intents.get(group)
     return guard(keys.INTENT_GROUP + stored_id(group), known)
 

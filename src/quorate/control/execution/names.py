@@ -35,14 +35,14 @@ def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]
 
 
 def unknown_name(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
-    """Return the problem that no object of this kind has this name. It suggests the closest existing name."""
+    """Build the error for an object name that does not exist. It suggests the closest existing name."""
     names = sorted(known)
     similar, shown = similar_name(name, names), _first_of(names)
     return error("name_unknown", where=where, similar=similar, kind=readable(kind), name=quoted(name), known=shown)
 
 
 def ambiguous_name(name: str, candidates: Iterable[str], where: str) -> Problem:
-    """Return the problem that several groups have a resource with this name."""
+    """Build the error for a resource name that exists in several groups."""
     return error("name_ambiguous", where=where, name=quoted(name), candidates=_first_of(sorted(candidates)))
 
 
@@ -51,9 +51,9 @@ def _first_of(names: list[str]) -> str:
 
 
 def unknown_input(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
-    """Return the problem that a request contains an unknown value of this kind, such as a role or a field.
+    """Build the error for a request value that is not among the `known` choices, such as a role or a field.
 
-    The value is not the name of an object, so the request is invalid (HTTP status 422).
+    Unlike an unknown object name, this makes the request invalid (HTTP status 422).
     """
     names = sorted(known)
     shown = ", ".join(names) or "none"
@@ -68,7 +68,7 @@ def unknown_input(kind: str, name: str, known: Iterable[str], where: str) -> Pro
 
 
 def type_problem(types: TypeCatalogue, name: str, where: str) -> Problem:
-    """Return the problem that this node cannot use a type: it is unknown, or its code is missing or faulty."""
+    """Build the error for a resource type that is unknown, or whose code is missing or faulty on this node."""
     if ":" in name or name in types.names():
         installed = types.search("")
         is_refused = name in installed or unit_of(name) or agent_refusal(name.rpartition(":")[2])
@@ -78,7 +78,7 @@ def type_problem(types: TypeCatalogue, name: str, where: str) -> Problem:
 
 
 def name_taken(kind: str, name: str, where: str) -> Problem:
-    """Return the problem that another object already uses the name."""
+    """Build the error for a name that another object already uses."""
     return error("name_in_use", where=where, kind=readable(kind), name=quoted(name))
 
 
@@ -87,7 +87,7 @@ def rename_index_entry(
 ) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
     """Return the guards and writes that update the unique-name index when an object is renamed.
 
-    `object_id` is the id of the object. None are needed if the names differ only in case.
+    Both are empty if the names differ only in case.
     """
     old, new = keys.name(kind, previous), keys.name(kind, wanted)
     return ((guard(new, None),), (Put(new, object_id.encode()), delete(old))) if old != new else ((), ())

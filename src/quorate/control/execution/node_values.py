@@ -12,7 +12,10 @@ from quorate.model.resources.properties import PropertyValue
 
 
 def named_key(view: ClusterView, key: str) -> str:
-    """Return `network@n2` for `network@2`. The number of a removed node is left as it is."""
+    """Replace the node number in a per-node property key by the node's name: `network@2` becomes `network@n2`.
+
+    The key is returned unchanged if there is no such node.
+    """
     number = node_of(key)
     known = view.nodes.get(int(number)) if number.isdecimal() else None
     return key if known is None else f"{property_of(key)}{AT}{known.record.name}"

@@ -23,7 +23,7 @@ V = TypeVar("V")
 
 
 class ReadContext(Protocol):
-    """The read-only access that queries have to one node and its cache."""
+    """The read-only interface through which queries access the local node and its cache."""
 
     @property
     def node(self) -> int:
@@ -40,20 +40,17 @@ class ReadContext(Protocol):
         """Return the problems that etcd members report, such as a full disk or corrupt data."""
 
     def vote_change_blocker(self) -> str:
-        """Return why a necessary change of votes is blocked, as far as this node knows, or "" if none is."""
+        """Return the reason why a pending change of quorum votes cannot proceed, or "" if none is blocked."""
 
     def wall_time_s(self) -> float:
-        """Return the current Unix time in seconds.
-
-        Use it for ids and for the expiry of tokens, but never to decide about authority.
-        """
+        """Return the current Unix time in seconds. Use it for ids and token expiry, never for lease decisions."""
 
     def processes(self) -> Mapping[str, int]:
         """Return the process ids of this node's processes, by name."""
 
 
 class TypedReadContext(ReadContext, Protocol):
-    """Also gives access to the resource types."""
+    """A `ReadContext` that can also look up resource types."""
 
     @property
     def types(self) -> TypeCatalogue:
@@ -80,7 +77,7 @@ def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> Typed
 
 
 class ContextCopy(LocalValue):
-    """Implements `TypedReadContext` with fixed values."""
+    """An immutable snapshot of a node's `TypedReadContext`, safe to use outside the event loop."""
 
     node: int
     view: ClusterView
@@ -92,23 +89,23 @@ class ContextCopy(LocalValue):
     _processes: Mapping[str, int]
 
     def cache_age_s(self) -> float:
-        """See `ReadContext.cache_age_s`."""
+        """Return the cache's age in seconds at the time of the snapshot."""
         return self._cache_age_s
 
     def store_problems(self) -> tuple[Problem, ...]:
-        """See `ReadContext.store_problems`."""
+        """Return the problems that etcd members reported at the time of the snapshot."""
         return self._store_problems
 
     def vote_change_blocker(self) -> str:
-        """See `ReadContext.vote_change_blocker`."""
+        """Return why a change of quorum votes was blocked at the time of the snapshot, or ""."""
         return self._vote_change_blocker
 
     def wall_time_s(self) -> float:
-        """See `ReadContext.wall_time_s`."""
+        """Return the Unix time at which the snapshot was taken."""
         return self._wall_time_s
 
     def processes(self) -> Mapping[str, int]:
-        """See `ReadContext.processes`."""
+        """Return the pids of this node's processes at the time of the snapshot, by name."""
         return self._processes
 
 
@@ -121,7 +118,7 @@ def not_formed_error(context: ReadContext) -> Refused:
 
 
 def as_of(context: ReadContext) -> AsOf:
-    """Return the position and age of the cache, for the response to a query."""
+    """Return the cache's store revision and age, so that a query response shows how fresh it is."""
     position = context.view.position
     return AsOf(
         generation=position.generation,
@@ -132,7 +129,7 @@ def as_of(context: ReadContext) -> AsOf:
 
 
 def api_addresses(view: ClusterView) -> tuple[tuple[str, int], ...]:
-    """Return the addresses and ports of the API: first one address of every node, then the others.
+    """Return the (address, port) pairs of the API: first one address of each node, then their other addresses.
 
     A caller that truncates the list thus loses secondary addresses before it loses a node.
     """

@@ -28,10 +28,10 @@ class TypeCatalogue(Protocol):
     """Looks up the resource types of this node."""
 
     def find(self, type_name: str) -> Manifest | None:
-        """Return the manifest of a resource type.
+        """Return the manifest of a resource type, or None if this node cannot use the type.
 
-        `type_name` is the type's name in Quorate, its name in WSFC, or the location of its code. Raises TypeNotLoaded
-        in the event loop.
+        `type_name` is the type's name in Quorate, its name in Windows Server failover clusters, or the location of its
+        code. Raises TypeNotLoaded if loading the type would block the event loop.
         """
 
     def why_unusable(self, type_name: str) -> str:
@@ -39,14 +39,14 @@ class TypeCatalogue(Protocol):
         ...
 
     def read_code(self, type_name: str, code: str) -> Manifest | str:
-        """Run the code of a type that is not installed yet. Return its manifest, or why this node cannot use it.
+        """Load a resource type from source code. Return its manifest, or an error message if it is unusable.
 
         Raises TypeNotLoaded in the event loop, unless a thread has already loaded this code.
         """
         ...
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
-        """Have a type validate these properties for the resource `name`. Return the violation, or None.
+        """Run a resource type's validation on the properties of resource `name`. Return the violation, or None.
 
         This can take seconds. Call it only with values that the type's manifest allows.
         """

@@ -30,7 +30,7 @@ _NOUNS: Final[dict[type[SecretHolder], tuple[str, str]]] = {
 
 
 def secret_binding(holder: SecretHolder, name: str) -> str:
-    """Return the string that binds an encrypted value to this object and property.
+    """Return the associated data that binds an encrypted secret to this object and property.
 
     The value cannot be decrypted for any other object or property.
     """
@@ -55,7 +55,7 @@ def set_secret_command(view: ClusterView, holder: SecretHolder, name: str) -> st
 
 
 def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
-    """Return the object with the given secret values encrypted in it.
+    """Return the resource, fence device or alert receiver with the given secret values encrypted in it.
 
     None removes a secret. An unchanged value is not encrypted again, except in a preview: previews leave no audit
     record, so they must not allow testing guesses. Raises Refused if this node cannot encrypt.
@@ -90,7 +90,7 @@ def without_secret_values(holder: H) -> H:
 
 
 def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: ChangeContext) -> dict[str, PropertyValue]:
-    """Return the secret values of a resource, so that a copy of the resource can encrypt them again for itself.
+    """Decrypt a resource's secrets, so that they can be re-encrypted for a duplicate of the resource.
 
     Raises Refused if this node cannot decrypt one of the values.
     """

@@ -140,10 +140,7 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
 
 
 def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
-    """Return the change of one field. For a secret, it says that the value differs, but does not show it.
-
-    Viewers can read the history, so it shows only the version of a resource type, never its code.
-    """
+    """Describe a field's change for the history. Viewers can read it, so secrets and type code are masked."""
     if field == "code":
         old, new = (version_of(code.encode()) if isinstance(code, str) else None for code in (before, after))
         return FieldChange(field="version", before=old, after=new)
@@ -156,12 +153,11 @@ def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> Fie
 
 
 def spec_name(key: str, before: Plain | None, after: Plain | None) -> str:
-    """Return the name of an object. If the object was renamed, return its new name."""
+    """Return an object's name from its old and new spec, preferring the new one. Fall back on its store key."""
     return str((after or before or {}).get("name") or key.rpartition("/")[2])
 
 
 def _with_names(view: ClusterView, field: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is
-    """Replace the numbers of nodes and the ids of other objects by names, if the objects exist."""
 
     def name(own: str) -> str:
         known = view.resources.get(own) or view.groups.get(own) or view.sets.get(own)

@@ -1,6 +1,6 @@
-"""Wait until a start has proved stable, because a program can exit soon after it starts (decision 0154).
+"""Wait until a started group or resource is stable, because a program can exit right after its start.
 
-A start also includes the first pass of the health check (decision 0214).
+A start is complete only when the health check has passed once (decisions 0154 and 0214).
 """
 
 from __future__ import annotations
@@ -37,10 +37,10 @@ online."""
 async def wait_until_steady(
     context: Context, started: str, condition: Condition, timeout_s: float, revision: int = 0
 ) -> Outcome:
-    """Like `wait_for`, but return `done` only if the started programs are still running after `STEADY_S`.
+    """Wait for `condition`, and return `done` only if the started programs still run `STEADY_S` seconds later.
 
     `started` is the id of a group or resource. If a program exits meanwhile, the wait restarts with the program's next
-    start. A resource with a proven health check counts as started only when the check has passed.
+    start. If a resource's health check has ever passed before, it must also pass after this start.
     """
 
     def is_ready(view: ClusterView) -> Outcome:
@@ -93,7 +93,6 @@ def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec
 
 
 def _recent_starts(context: Context, view: ClusterView, started: str) -> RecentStarts:
-    """Return the resources that run a program and came online recently."""
     found: RecentStarts = {}
     for spec in _members(view, started):
         status, assignment = resource_status(view, spec), assignment_of(view, spec.group)
@@ -104,7 +103,6 @@ def _recent_starts(context: Context, view: ClusterView, started: str) -> RecentS
 
 
 def _may_exit(context: Context, spec: ResourceSpec) -> bool:
-    """Return True if the resource runs a program, which can exit by itself, unlike an address."""
     try:
         manifest = context.types.find(spec.type)
     except TypeNotLoaded:  # the change is committed, so the request cannot be retried

@@ -51,7 +51,7 @@ POLL_INTERVAL_S = 0.05
 
 
 async def wait_for(context: Context, condition: Condition, timeout_s: float, revision: int = 0) -> Outcome:
-    """Return the outcome of an operation, or `pending` on timeout.
+    """Wait until `condition` returns `done` or `failed`, and return that. Return `pending` on timeout.
 
     The condition is evaluated only after the cache has reached `revision`, the revision of the change. An older cache
     could still show the state from before the change, which may look like the expected one.
@@ -111,7 +111,6 @@ def until_group_online(group: str, target: int = 0, move: str = "") -> Condition
 
 
 def _instances_online(view: ClusterView, group: str) -> Outcome:
-    """Return `done` if all instances that can run, or the one that `group` names, work. `failed` if one failed."""
     spec = view.groups[stored_id(group)].record
     decided = decide(PlacementState(view), spec, DecisionTime(0.0))
     instances = [group] if is_clone_instance(group) else view.assigned_ids(group)
@@ -125,7 +124,7 @@ def _instances_online(view: ClusterView, group: str) -> Outcome:
 
 
 def until_core_group_online(restart: str) -> Condition:
-    """Return a condition that is met when the cluster address is online.
+    """Return a wait condition that is met when the cluster's virtual IP is online.
 
     `restart` is the id of the request that restarts the address after a change, or "" if there is none.
     """
@@ -144,7 +143,7 @@ def until_desired_state(view: ClusterView, group: str) -> Condition:
 
 
 def all_of(conditions: Sequence[Condition]) -> Condition:
-    """Return a condition that is met when all of these are met, and fails when one of them fails."""
+    """Combine wait conditions: the result is met when all are met, and fails when any fails."""
 
     def check(view: ClusterView) -> Outcome:
         found = {condition(view) for condition in conditions}
@@ -197,7 +196,7 @@ def until_group_moved(group: str, move: str, is_target: Callable[[int], bool]) -
 
 
 def until_resource_online(resource: str) -> Condition:
-    """Return a condition that is met when the resource is online. It fails if the owner gives up."""
+    """Return a wait condition that is met when the resource is online, and fails when its restarts are exhausted."""
 
     def check(view: ClusterView) -> Outcome:
         known = view.resources.get(resource)
@@ -284,7 +283,6 @@ def until_node_drained(node: int) -> Condition:
 
 
 def _cannot_leave(view: ClusterView, group: str) -> bool:
-    """Return True if no other node can take the group, or if it is a clone instance that must keep running."""
     now = view.assignments[group].record
     if is_clone_instance(group):
         return now.phase == "run" and obstacle_to_stop(view, now, Reason(code="node_draining")) is not None
@@ -304,9 +302,9 @@ def groups_of(view: ClusterView, node: int) -> list[str]:
 
 
 def until_node_evicted(node: int) -> Condition:
-    """Return a condition that is met when the node has been removed from the cluster.
+    """Return a wait condition that is met when the node has been removed from the cluster.
 
-    The condition fails if the eviction is blocked by something that will not resolve itself.
+    It fails if the eviction is canceled, or is blocked by groups that cannot move or by the node's quorum vote.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -344,9 +342,10 @@ def until_node_stopped(node: int) -> Condition:
 
 
 def until_node_restarted(node: int, previous: str) -> Condition:
-    """Return a condition that is met when the node is up again, with an incarnation other than `previous`.
+    """Return a wait condition that is met when the node has restarted and rejoined the cluster.
 
-    A node can also get a new incarnation before it stops. Only its next start clears the stop request.
+    Its incarnation must differ from `previous`, and its stop request must be cleared, because a node can also get a new
+    incarnation before it stops.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -358,7 +357,6 @@ def until_node_restarted(node: int, previous: str) -> Condition:
 
 
 def _has_failed_permanently(view: ClusterView, group: str) -> bool:
-    """Return True if a resource that should be online has failed permanently, and the group stays on its node."""
     if instances := view.instances.get(group):
         return all(_has_failed_permanently(view, instance) for instance in instances.values())
     assignment = assignment_of(view, group)
@@ -390,17 +388,14 @@ def _has_failed_permanently(view: ClusterView, group: str) -> bool:
 
 
 def _nodes_to_wait_for(view: ClusterView) -> dict[int, Versioned[NodeSpec]]:
-    """Return the nodes whose votes can be waited for.
-
-    All voters are included. While there are fewer than seven voters, the other nodes that are up are included, too.
-    """
+    """Return all voters, plus the other nodes that are up if there are fewer than `MAX_VOTERS` voters."""
     full = sum(known.record.votes for known in view.nodes.values()) >= MAX_VOTERS
     up = view.authority.up()
     return {n: known for n, known in view.nodes.items() if known.record.votes or (n in up and not full)}
 
 
 def votes_settled(view: ClusterView) -> bool:
-    """Return True if exactly the nodes that should vote do vote, as far as this is currently possible."""
+    """Return True if the quorum votes match the quorum settings as far as possible, and no change is pending."""
     spec = view.quorum_spec
     wanted = spec.model in MEMBER_MODELS
     up = view.authority.up()
@@ -418,5 +413,5 @@ def votes_settled(view: ClusterView) -> bool:
 
 
 def until_quorum_settled() -> Condition:
-    """Return a condition that is met when no change of votes is in progress and exactly the right nodes vote."""
+    """Return a wait condition that is met when the quorum votes match the settings, and no change is pending."""
     return lambda view: "done" if votes_settled(view) else "pending"

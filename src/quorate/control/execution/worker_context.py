@@ -21,12 +21,12 @@ _WORKERS: Final[Mapping[Role, WorkerName]] = {Role.OPERATOR: "operator", Role.AD
 
 
 def worker_of(caller: Caller, context: Context) -> Worker:
-    """Return the worker for the role of this caller."""
+    """Return the worker process that handles requests of this caller's role."""
     return context.workers[_WORKERS.get(caller.role, "viewer")]
 
 
 def worker_context(context: Context) -> Context:
-    """Return the part of the context that queries and operators' previews use, to pass to a worker job."""
+    """Return a read-only copy of the node's context, for running a query or preview in a worker process."""
     copy = copy_context(context, by_reference(context.types))
     ids = random.Random(context.entropy(16))
     fields = (getattr(copy, name) for name in ContextCopy.__struct_fields__)
@@ -44,7 +44,7 @@ class _Reader(LocalValue):
 
 
 class _NoKeys(LocalValue):
-    """A preview stores no secret and compares none, so it needs no keys."""
+    """A stub for `SecretKeys`. A preview neither stores nor compares secrets, so it needs no real keys."""
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
         del value, location

@@ -34,7 +34,10 @@ def database_of(view: ClusterView, name: str) -> ResourceSpec:
 
 
 def data_lineage(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
-    """Return the type's identifier for the data of a resource, and the highest generation that they have reached."""
+    """Return the identifier of a replicated resource's data set, and the highest generation of any replica.
+
+    Return ("", 0) if the resource has no replication record.
+    """
     if (known := view.replication.get(spec.id)) is None:
         return "", 0
     record, statuses = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
@@ -46,7 +49,7 @@ def data_lineage(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
 def adopt_data(
     view: ClusterView, name: str, request: AdoptionRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Adopt the data on one node. All other replicas are rebuilt from them when the group starts."""
+    """Declare one node's database authoritative. All other replicas are rebuilt from it when the group starts."""
     spec, problems = database_of(view, name), list[Problem]()
     group, node = view.groups[spec.group].record, find_node(view, request.node, problems)
     if node is not None and node.node not in view.authority.up():
@@ -77,7 +80,6 @@ def adopt_data(
 
 
 def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> Reason | None:
-    """Return why the group could not start on the node that would have its only data."""
     group, now = view.groups[spec.group].record, assignment_of(view, spec.group)
     if now is not None and now.owner == node:
         return None
@@ -91,16 +93,16 @@ def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:
-    """Return True if the group is offline. The last report of a lost owner is ignored: that case needs a proof."""
+    """Return True if the group is offline. A failed owner's last report is ignored: fencing is checked separately."""
     now = assignment_of(view, group)
     is_lost = now is not None and not view.owner_is_up(now)
     return is_group_offline(view, group) or (is_lost and not wants_online(view.intent(group)))
 
 
 def until_data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
-    """Return a condition that is met when the chosen node has the data and the group.
+    """Return a wait condition that is met when the chosen node has adopted the database and owns the group.
 
-    It fails if the node reports a new problem.
+    It fails if the node's replica reports a new error.
     """
     earlier = _problem(first, done.id)
 
@@ -116,7 +118,6 @@ def until_data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
 
 
 def _problem(view: ClusterView, group: str) -> str:
-    """Return the problem of the replica that has not adopted its data yet."""
     spec = replicated_resource(view, group)
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None or known.record.adoption is None:

@@ -26,9 +26,9 @@ class RunningOn(LocalValue):
 def already_running_problems(
     view: ClusterView, group: GroupSpec, owners: tuple[int, ...], running_on: RunningOn
 ) -> list[Problem]:
-    """Return a problem unless the resource is not running, or runs only on the node that will start it.
+    """Return a problem if a new resource already runs on a node other than the one that will start it.
 
-    `owners` are the possible owners of the resource.
+    A node that did not respond to the probe is a problem, too. `owners` are the possible owners of the resource.
     """
     if running_on.silent:
         return [error("may_run_already", nodes=join_names(running_on.silent))]
@@ -38,7 +38,7 @@ def already_running_problems(
 
 
 def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...]) -> str:
-    """Return the owner of a group, or the first preferred owner of a new group. Return "" if it may start elsewhere."""
+    """Return the name of the node on which the group is certain to start, or "" if that is not certain."""
     assignment = assignment_of(view, group.id)
     node = assignment.owner if assignment is not None else next(iter(group.preferred_owners), 0)
     others = frozenset(view.nodes) - {node} if assignment is not None else frozenset[int]()

@@ -125,7 +125,6 @@ def checkpoint_problems(view: ClusterView) -> list[Problem]:
 
 
 def _steps_to_save(needed_limit_kib: int) -> str:
-    """Return the remedy for a checkpoint whose files cannot be saved."""
     if not needed_limit_kib:
         return "solve this problem on the owner of the resource; the files are then saved automatically"
     if needed_limit_kib > MAX_CHECKPOINT_KIB:
@@ -134,7 +133,7 @@ def _steps_to_save(needed_limit_kib: int) -> str:
 
 
 def resource_data_deletions(view: ClusterView, spec: ResourceSpec) -> tuple[Write, ...]:
-    """Return the writes that delete a resource's stored values, replica records and checkpoints."""
+    """Return the store writes that delete a resource's stored values, replication records and checkpoint files."""
     writes: list[Write] = [delete(keys.STORED_VALUES + spec.id)]
     writes += [delete(keys.REPLICATION + spec.id)] if spec.id in view.replication else []
     writes += [delete(keys.status_replica(node, spec.id)) for node in view.replicas.get(spec.id, {})]
@@ -157,7 +156,7 @@ def checkpoint_deletions(view: ClusterView, resource: str, checkpoints: Iterable
 
 
 def checkpoint_path_problems(resource: str, others: Sequence[str], path: str) -> list[Problem]:
-    """Return why a path cannot become one more checkpoint of a resource that already has the checkpoints `others`."""
+    """Validate the path of a new checkpoint, and return the problems. `others` are the existing checkpoint paths."""
     problems = path_problems(path)
     if path in others:
         problems.append(error("checkpoint_exists", where="path", resource=resource, path=path))
@@ -170,7 +169,7 @@ def checkpoint_path_problems(resource: str, others: Sequence[str], path: str) ->
 
 
 def path_problems(path: str) -> list[Problem]:
-    """Return the problems that make a path unsuitable for any checkpoint."""
+    """Return a problem if a checkpoint path is malformed, or covers files of the system or of Quorate."""
     if not path.startswith("/") or posixpath.normpath(path) != path or path.startswith("//") or not path.isprintable():
         return [error("checkpoint_path", where="path", path=quoted(path))]
     if (
@@ -189,10 +188,7 @@ def _overlap(one: str, other: str) -> bool:
 
 
 def _shared_path_warnings(view: ClusterView, spec: ResourceSpec, path: str) -> tuple[Problem, ...]:
-    """Return a warning for each other resource that has a checkpoint with the same files.
-
-    If both resources run on one node, they overwrite each other's files (K-6).
-    """
+    """Warn about other resources' checkpoints that overlap the path: on one node, they overwrite each other (K-6)."""
     return tuple(
         warning("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
         for known in view.resources.values()

@@ -22,9 +22,9 @@ from quorate.model.text.formatting import join_names
 def start_instance(
     view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Allow an instance on this node again, and reset the failure counts.
+    """Start a cloned group's instance on one node, and reset the group's failure counts.
 
-    If the group is stopped, only this instance starts.
+    If the whole group is stopped, only this instance starts.
     """
     intent, instance = view.intent(group.id), instance_id(group.id, node.node)
     if node.node not in intent.stopped_on and instance_health(view, instance) == "works":
@@ -49,7 +49,7 @@ def start_instance(
 def stop_instance(
     view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Stop the instance on one node, after the groups that need it have left. It stays stopped until requested."""
+    """Stop a cloned group's instance on one node until it is started again. Dependent groups leave the node first."""
     intent, instance = view.intent(group.id), instance_id(group.id, node.node)
     if node.node in intent.stopped_on or not wants_online(intent):
         return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
@@ -68,7 +68,10 @@ def _change(
 
 
 def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
-    """Return a problem if groups that should be online need this cloned group. `name` is what is being stopped."""
+    """Refuse to stop a cloned group that running groups depend on: return the problem, or an empty list.
+
+    `name` is the group or resource to stop, for the message.
+    """
     names = [
         spec.name
         for spec in view.clone_dependents.values()
@@ -80,7 +83,7 @@ def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> lis
 
 
 def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
-    """Raise Refused if a command for a single running program names a whole cloned group, or one of its resources."""
+    """Raise Refused if `about` refers to a cloned group as a whole, where a command needs one instance."""
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     if not is_clone_instance(group.id) and (instances := view.assigned_ids(group.id)) and group.is_cloned:
         example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")

@@ -34,7 +34,10 @@ from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
 def copy_resource(
     view: ClusterView, name: str, request: CopyRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Copy a resource, and its dependencies if the copy cannot share them. Raises Refused with every problem."""
+    """Duplicate a resource. Its dependencies are duplicated too on request, or if the target is another group.
+
+    Raises Refused with all problems.
+    """
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
     group = find_group(view, request.group, problems) if request.group else None
@@ -99,7 +102,6 @@ def _canonical(types: TypeCatalogue, spec: ResourceSpec, given: dict[str, Proper
 
 
 def _providers_first(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
-    """Return all direct and indirect dependencies of a resource, in topological order (dependencies first)."""
     found: dict[str, ResourceSpec] = {}
 
     def visit(one: ResourceSpec) -> None:
@@ -129,7 +131,7 @@ def _new_resource(
     made: dict[str, str],
     previous: str,
 ) -> NewResource:
-    """Return the request to create one copy. The copy depends on other copies where copies exist."""
+    """Build the request that creates one duplicate. Dependencies are redirected to their duplicates, if any."""
     is_same_group = target == previous
     kept = [[made.get(other, other) for other in part if is_same_group or other in made] for part in one.depends_on]
     order = (other for other in one.starts_after if is_same_group or other in made)

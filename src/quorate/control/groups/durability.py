@@ -25,7 +25,7 @@ _DECIDING: Final = (*_DEFAULTS, "standbys", "possible_owners")
 
 
 def unsatisfiable_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return the problems with durability settings that no cluster could satisfy, whatever its nodes."""
+    """Return the problems with a resource's synchronous replication settings that no set of nodes could satisfy."""
     if not manifest.is_replicated:
         return []
     if not manifest.keeps_acknowledged_changes:
@@ -60,7 +60,7 @@ def _pair_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
 def durability_problems(
     view: ClusterView, manifest: Manifest, before: ResourceSpec | None, spec: ResourceSpec
 ) -> list[Problem]:
-    """Validate the durability settings of a new or changed resource against this cluster."""
+    """Validate a resource's synchronous replication settings against the cluster's nodes. Return the problems."""
     if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DECIDING):
         return []
     problems = unsatisfiable_problems(manifest, spec)

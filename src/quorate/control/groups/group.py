@@ -53,7 +53,7 @@ from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 
 REPORTED_ELSEWHERE: Final = EVACUATION_CODES | INSTANCE_CODES | {"node_in_maintenance"}
-"""Reasons against an owner that `owner_problems` does not report.
+"""Codes of placement obstacles that do not make `owner_problems` refuse to start a group.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
 for a clone instance that it needs."""
@@ -121,10 +121,7 @@ def change_group(
 
 
 def _fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: list[Problem]) -> dict[str, Any]:
-    """Return the given properties as fields of the group's record, with numbers instead of names of nodes.
-
-    Return an empty result if there are problems.
-    """
+    """Convert properties to `GroupSpec` fields, resolving node names to numbers. Return {} on any problem."""
     if isinstance(needed := values.get("needs_checks"), list):
         known = [one.record.name for one in view.checks.values()]
         unknown = (str(name) for name in needed if str(name).casefold() not in view.checks)
@@ -138,10 +135,7 @@ def _fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: li
 
 
 def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
-    """Return guards that the member record of each of the group's owners is unchanged.
-
-    They prevent lowering the required proof just as the owner fails and the proof starts to matter.
-    """
+    """Guard the owners' membership, so that the group's fencing requirement cannot be lowered as an owner fails."""
     members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.assigned_ids(group))
     return tuple(guard(keys.member(member.record.node), member) for member in members if member is not None)
 
@@ -241,10 +235,7 @@ def start_group(
 
 
 def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: ChangeContext) -> Move | None:
-    """Return the move to the best node for an offline group whose owner may not run the group.
-
-    Return None if the group can stay on its node, or cannot move.
-    """
+    """Return a move to the best other node if an offline group may not start on its owner, else None."""
     known = view.assignments.get(spec.id)
     if known is None or known.record.phase == "hold" or not is_group_offline(view, spec.id) or spec.locked_from_moving:
         return None
@@ -259,10 +250,9 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
 
 
 def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
-    """Return why the group cannot run on its owner, or None.
+    """Return the reason why the group cannot run on its owner node, or None if it can.
 
-    Report that the owner is draining only if there is no other reason, because the drain can end while the group is
-    still there.
+    A drain is reported only if there is no other reason, because it can end while the group is still there.
     """
     found = placement_violation(view, spec, owner, runs=True)
     if found is None or found.code != "node_draining":
@@ -275,7 +265,7 @@ def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason |
 
 
 def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
-    """Return why no resource of the group can start on the group's current owner (behaviours 03 §6.1)."""
+    """Return a problem if a placement rule forbids starting the group on its current owner (behaviours 03 §6.1)."""
     assignment = assignment_of(view, spec.id)
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it
@@ -355,10 +345,9 @@ def rename_group(
 def _accepted_loss(
     view: ClusterView, spec: GroupSpec, change_context: ChangeContext, problems: list[Problem]
 ) -> AcceptedLoss | None:
-    """Return the record of a user's decision to continue without the group's missing replicas (decision 0202).
+    """Record the user's decision to accept data loss and start without the missing replicas (decision 0202).
 
-    It holds for the current assignment only. If the group waits for replicas again later, someone must decide again. If
-    the decision is not possible, add the reasons to `problems`.
+    It holds for the current assignment only. If the decision is not possible, append the reasons to `problems`.
     """
     known = view.assignments.get(spec.id)
     choosing = known is not None and known.record.phase == "choose"

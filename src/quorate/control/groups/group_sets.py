@@ -54,7 +54,7 @@ def show_set(context: ReadContext, name: str) -> GroupSetView:
 
 
 def provider_name(view: ClusterView, entry: str) -> str:
-    """Return the name of a group or group set."""
+    """Return the name of the group or group set with this id, or the id itself if there is none."""
     found = view.sets.get(entry) or view.groups.get(entry)
     return found.record.name if found is not None else entry
 
@@ -190,17 +190,13 @@ def _apply_request(
 
 
 def _core_group_problems(view: ClusterView, groups: Iterable[str], where: str) -> list[Problem]:
-    """Return a problem if groups would wait for the core group.
-
-    A failure of the cluster address must not keep any service down.
-    """
+    """Refuse dependencies on the group with the cluster's virtual IP: its failure must not keep services down."""
     if CORE_GROUP not in groups:
         return []
     return [error("core_group_awaited", where=where, group=view.groups[CORE_GROUP].record.name)]
 
 
 def _expression(text: str, known: dict[str, str], problems: list[Problem]) -> Expression:
-    """Parse a dependency expression into ids. Adds a problem for every syntax error and unknown name."""
     written, faults = parse_dependency(text)
     problems += faults
     unknown = [entry for entry in providers(written) if entry.casefold() not in known]

@@ -78,7 +78,6 @@ def set_cluster_maintenance(
 
 
 def _maintenance(request: MaintenanceRequest, change_context: ChangeContext) -> Maintenance | None:
-    """Return the requested maintenance, or None if the maintenance should end."""
     if not request.on:
         return None
     return Maintenance(
@@ -133,7 +132,7 @@ def maintenance_problems(view: ClusterView, spec: GroupSpec, wall_s: float) -> l
 
 
 def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
-    """Return a warning for every object that is in maintenance, so that nobody wonders why nothing happens there."""
+    """Return a warning for each node, group or resource in maintenance mode, and for the cluster if it is."""
     found: list[tuple[str, str, Maintenance | None]] = [
         ("node", view.nodes[n].record.name, k.record.maintenance)
         for n, k in view.node_intents.items()

@@ -100,7 +100,7 @@ def move_group(
 def _database_warnings(
     view: ClusterView, group: GroupSpec, to: int, change_context: ChangeContext
 ) -> Iterator[Problem]:
-    """Yield switchover warnings: a problem of the primary, such as slots that would be lost, and blocked commits."""
+    """Warn if the primary reports a problem, or if commits would block after the switchover."""
     spec = replicated_resource(view, group.id)
     if spec is None or not is_primary_running(view, spec):
         return

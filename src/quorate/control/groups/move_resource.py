@@ -143,10 +143,7 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
 
 
 def _owner_guards(view: ClusterView, group: str) -> list[Guard]:
-    """Return guards that the group's assignment and its owner's records are unchanged.
-
-    They ensure that no resource of the group starts meanwhile.
-    """
+    """Guard the group's assignment and its owner's records, so that no resource of the group starts meanwhile."""
     known = view.assignments.get(group)
     if known is None:
         return [guard(keys.ASSIGNMENT + group, None)]

@@ -40,9 +40,9 @@ def _source_warnings(view: ClusterView, spec: GroupSpec) -> list[Problem]:
 
 
 def placement_rule_warnings(view: ClusterView) -> list[Problem]:
-    """Return a warning for each group that runs on a node where its own rules would not place it.
+    """Return a warning for each group that runs on a node in violation of its placement constraints.
 
-    A group can get into this state if rules or nodes change while it runs.
+    This can happen if constraints or nodes change while the group runs.
     """
     placement_state = PlacementState(view)
     return [
@@ -53,7 +53,6 @@ def placement_rule_warnings(view: ClusterView) -> list[Problem]:
 
 
 def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> list[Problem]:
-    """Return a warning if the owner of a running group does not meet the placement rules of the group."""
     view = placement_state.view
     known = view.assignments.get(spec.id)
     has_rules = spec.demand or spec.anti_affinity_class_names or spec.affinity_enforced or spec.needs_labels
@@ -85,10 +84,7 @@ def _site_warnings(view: ClusterView, site: str) -> list[Problem]:
 
 
 def time_zone_problems(spec: ClusterSpec) -> list[Problem]:
-    """Return a problem if this node does not know the cluster's time zone.
-
-    The hours of time windows depend on the time zone.
-    """
+    """Return a problem if the cluster's `time_zone` setting is not in this node's time zone database."""
     if not spec.time_zone:
         return []
     try:

@@ -1,6 +1,7 @@
 """Commands that restart or rebuild one replica while the primary keeps running.
 
-They only write a request. To the replication rules, the replica then simply stops, or no longer matches.
+They only write a request, which the replica's node executes. The replication logic treats the result like any stopped
+or diverged replica.
 """
 
 from __future__ import annotations
@@ -94,7 +95,6 @@ def _problem_of(view: ClusterView, group: str, node: int) -> str:
 def _unavailable_problem(
     view: ClusterView, group: GroupSpec, node: int, replica: ReplicaDescription, wall_s: float
 ) -> Problem:
-    """Return the problem of a replica whose node is down, or whose initial sync is incomplete."""
     if replica.role == "node_down":
         steps = "; ".join(steps_to_bring_node_up(view, node, wall_s))
         return error("replica_node_down", where="node", group=group.name, node=replica.node, steps=steps)
@@ -104,13 +104,13 @@ def _unavailable_problem(
 
 
 def requested_node(view: ClusterView, done: ChangeResult) -> int:
-    """Return the node whose replica this change restarts or rebuilds; 0 if it is another kind of change."""
+    """Return the number of the node whose replica the change `done` restarts or rebuilds, or 0 if there is none."""
     requests = view.intent(done.id).replica_requests
     return next((node for node, request in requests.items() if request.id == done.operation), 0)
 
 
 def until_replica_recovered(_: ClusterView, done: ChangeResult) -> Condition:
-    """Return a condition that is met when the replica has executed the request and follows the primary again."""
+    """Return a wait condition that is met when a restarted or rebuilt replica follows the primary again."""
 
     def check(view: ClusterView) -> Outcome:
         requests, assignment = view.intent(done.id).replica_requests, assignment_of(view, done.id)
@@ -131,7 +131,7 @@ def until_replica_recovered(_: ClusterView, done: ChangeResult) -> Condition:
 
 
 def replica_request_problem(view: ClusterView, done: ChangeResult, wall_s: float) -> Problem:
-    """Return a problem that says why the request for a replica failed, or how far it has progressed."""
+    """Explain an unfinished restart or rebuild of a replica: an error if it failed, else a progress warning."""
     node, group = requested_node(view, done), view.groups[done.id].record
     name, replica = node_name(view, node), _described(view, group.id, node)
     if replica is None:

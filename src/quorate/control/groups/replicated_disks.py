@@ -14,13 +14,16 @@ from quorate.model.text.formatting import join_names
 
 
 def disks_by_device(view: ClusterView) -> dict[str, ResourceSpec]:
-    """Return all Replicated Disks, by the path of the device that each provides."""
+    """Return all Replicated Disk (DRBD) resources, by the path of the block device that each provides."""
     specs = (known.record for known in view.stored_resources.values())
     return {_device(spec): spec for spec in specs if spec.type == REPLICATED_DISK}
 
 
 def replicated_disk_problems(view: ClusterView, before: ResourceSpec | None, spec: ResourceSpec) -> Iterator[Problem]:
-    """Yield the errors and warnings for a resource, if it is a Replicated Disk. `before` is None for a new one."""
+    """Validate a Replicated Disk (DRBD) resource, and yield the problems. `before` is None for a new one.
+
+    Resources of other types yield nothing.
+    """
     if spec.type != REPLICATED_DISK:
         return
     yield from _in_use(view, spec)
@@ -40,7 +43,6 @@ def _device(spec: ResourceSpec) -> str:
 
 
 def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
-    """Yield an error if another Replicated Disk provides the same device, or uses the same port."""
     others = {device: other for device, other in disks_by_device(view).items() if other.id != spec.id}
     device, port = _device(spec), port_of(spec.properties)
     if (user := others.get(device)) is not None:
@@ -53,7 +55,6 @@ def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
 
 
 def _dropped_disk_warnings(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
-    """Yield a warning for each disk that holds the data, but that the resource no longer uses."""
     statuses, group = view.replicas.get(spec.id, {}), view.groups[spec.group].record.name
     for node in before.possible_owners:
         old, new = (values_on(one.properties, str(node)).get("device") for one in (before, spec))
@@ -63,7 +64,6 @@ def _dropped_disk_warnings(view: ClusterView, before: ResourceSpec, spec: Resour
 
 
 def _stale_reference_warnings(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
-    """Yield a warning for each other resource of the group that still refers to the previous device or nodes."""
     old, new, owners = _device(before), _device(spec), set(spec.possible_owners)
     for other in (one for one in view.resources_of[spec.group].values() if one.id != spec.id):
         name = view.full_name(other)

@@ -1,8 +1,8 @@
 """Check the preconditions for creating or starting a resource (behaviours 03 §3, §4, §6.1).
 
 A resource needs valid properties and its required dependencies. Some types allow only one resource. A type can also
-lock its resource until the resource goes offline (behaviours 03 §14.1). WSFC refuses commands for a locked resource
-with error 5960.
+lock its resource against stops and moves until it goes offline (behaviours 03 §14.1, error 5960 in Windows Server
+failover clusters).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
-    """Return why the resource cannot start: invalid or missing properties, or a missing required dependency."""
+    """Return the problems that prevent a resource from starting, such as invalid properties or missing secrets."""
     manifest, where = types.find(resource.type), f"resource.{view.resource_name(resource)}"
     if manifest is None and has_type_somewhere(view, resource.type):
         return []  # the owner checks the resource when it starts it
@@ -102,10 +102,9 @@ def singleton_problems(view: ClusterView, group: str, manifest: Manifest, *, wit
 
 
 def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:
-    """Return why the resources cannot be deleted now (RS-07).
+    """Return a problem for each resource that cannot be deleted while a node is down (RS-07).
 
-    Some types clean up on every node when one of their resources is deleted. To delete such a resource, all nodes must
-    be up.
+    Some resource types must clean up on every node when one of their resources is deleted.
     """
     down = sorted(known.record.name for node, known in view.nodes.items() if node not in view.authority.up())
     return [
@@ -121,7 +120,7 @@ def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> l
 
 
 def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Guard]:
-    """Return guards that no node has gone down since the command checked the nodes."""
+    """Return transaction guards that fail if a node goes down, if deleting these resources needs all nodes."""
     if not any(resource.delete_requires_all_nodes for resource in resources):
         return []
     return [guard(keys.member(node), known) for node, known in sorted(view.authority.members.items())]
@@ -135,7 +134,7 @@ def required_dependency_names(manifest: Manifest) -> tuple[tuple[str, ...], tupl
 
 
 def locked_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:
-    """Return one problem for each resource that its type has locked."""
+    """Return a problem for each resource that its resource type has locked against stops and moves."""
     return [
         error(
             "resource_locked",
@@ -150,5 +149,5 @@ def locked_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> lis
 
 
 def group_locked_problems(view: ClusterView, group: str) -> list[Problem]:
-    """Return one problem for each resource of the group that its type has locked."""
+    """Return a problem for each resource of a group that its resource type has locked against stops and moves."""
     return locked_problems(view, view.resources_of.get(group, {}).values())

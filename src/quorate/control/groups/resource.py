@@ -85,7 +85,7 @@ def stop_resource(
 
 
 def fail_resource(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Simulate a failure of a resource. The cluster counts it as a real one (FailClusterResource)."""
+    """Inject a failure into a running resource. The cluster handles and counts it like a real one."""
     spec = require(find_instance_resource, view, name)
     require_single_instance(view, spec)
     intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
@@ -160,7 +160,7 @@ def delete_resource(
 
 
 def _with_providers(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dict[str, ResourceSpec]:
-    """Return the resource and all resources that it depends on, including alternative ones (behaviours 03 §3.2)."""
+    """Return the resource and its transitive dependencies, including all "or" alternatives (behaviours 03 §3.2)."""
     found: dict[str, ResourceSpec] = {}
     waiting = [spec]
     while waiting:
@@ -172,10 +172,7 @@ def _with_providers(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dic
 
 
 def with_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
-    """Return the resource and all resources that could go offline with it.
-
-    A resource that depends on one of several alternatives may stay online.
-    """
+    """Return the resource and all that depend on it, directly or indirectly, even as one of several alternatives."""
     found = {spec.id: spec}
     while more := [m for m in members.values() if m.id not in found and set(providers(m.depends_on)) & found.keys()]:
         found |= {member.id: member for member in more}

@@ -83,10 +83,10 @@ def validate_with_type(
     current: ResourceSpec | None,
     secrets: Iterable[str] = (),
 ) -> list[Problem]:
-    """Have the type's own code validate properties that its manifest allows, and return the problems.
+    """Run the resource type's validation code on a resource's properties, and return the problems.
 
-    `current` is the resource if it already exists. `secrets` names further secret properties. This can take seconds, so
-    run it in a thread.
+    It is skipped if the properties already violate the type's manifest. `current` is the resource if it exists.
+    `secrets` names further secret properties. This can take seconds, so run it in a thread.
     """
     manifest = types.find(type_name)
     if manifest is None:
@@ -201,7 +201,6 @@ def create_resource(
 
 
 def _outdated_code(view: ClusterView, type_name: str, manifest: Manifest) -> list[Problem]:
-    """Return a problem if this node still has the code of a type that was replaced or removed."""
     known = view.registered_types.get(type_name) if manifest.code_version else None
     is_outdated = manifest.is_registered if known is None else known.record.version != manifest.code_version
     return [error("type_outdated_here", where="type", type=manifest.name)] if is_outdated else []
@@ -289,7 +288,6 @@ def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) 
 
 
 def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem if another replicated resource of this type listens on the same addresses and port."""
 
     def place(one: ResourceSpec) -> list[object]:
         found = (manifest.find(name) for name in ("port", "listen_addresses"))
@@ -305,7 +303,6 @@ def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) ->
 
 
 def _data_directory_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem if another replicated resource has the same data directory, such as the default one."""
     return [
         error(
             "data_folder_in_use",
@@ -322,10 +319,7 @@ def _data_directory_problems(view: ClusterView, manifest: Manifest, spec: Resour
 
 
 def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem for each address of the resource that belongs to a node, or to a subnet as a whole.
-
-    The resource would move the address of a node to other nodes, and remove it from its own node.
-    """
+    """Refuse a virtual IP that is a subnet's reserved address, or a node's address, which a failover would steal."""
     if manifest.resource_class is not ResourceClass.NETWORK:
         return []  # the type only refers to addresses, and does not configure them
     owners = {ip_address(own): known.record for known in view.nodes.values() for own in known.record.addresses.values()}
@@ -347,9 +341,9 @@ def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec)
 def _shared_value_problems(
     view: ClusterView, manifest: Manifest, spec: ResourceSpec, accepted: Mapping[str, PropertyValue]
 ) -> list[Problem]:
-    """Return a problem for each exclusive property whose value another resource also has.
+    """Report values of exclusive properties that another resource of the same type also has.
 
-    Within one group it is an error, because its resources start together, unless the value is in `accepted`.
+    In the same group, that is an error, unless the value is in `accepted`. In another group, it is a warning.
     """
     if manifest.resource_class is ResourceClass.STORAGE:
         return []  # `new_disk_problems` refuses a shared disk
@@ -375,17 +369,14 @@ def _shared_value_problems(
 
 
 def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:
-    """Return a warning if a machine that is off could start the systemd unit of a new resource at its next boot."""
+    """Warn that nodes that are down could start the new resource's systemd unit at their next boot."""
     unit, up = unit_of(type_name), view.authority.up()
     absent = ", ".join(sorted(known.record.name for node, known in view.nodes.items() if node not in up))
     return [warning("unit_on_absent_nodes", where="type", unit=unit, nodes=absent)] if unit and absent else []
 
 
 def _canonical(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return the given properties under their canonical names, without secrets and null values.
-
-    A null property gets the type's default later.
-    """
+    """Return the properties under their canonical names, without secrets and without None (meaning the default)."""
     named = ((key, manifest.find(property_of(key))) for key, value in given.items() if value is not None)
     return {manifest.key_of(key): given[key] for key, found in named if found is not None and not found.secret}
 
@@ -409,7 +400,7 @@ def merged_properties(
 
 
 def type_defaults(manifest: Manifest) -> dict[str, PropertyValue]:
-    """Return the defaults of common properties that a resource type sets for its resources."""
+    """Return a resource type's defaults for the settings that all resources have, such as timeouts."""
     times = manifest.timeouts
     return {
         "looks_alive_poll_interval_ms": times.looks_alive_poll_interval_ms,
@@ -454,7 +445,7 @@ def spec_problems(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem
 
 
 def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSpec:
-    """Return the spec with the fields that only the resource type can set."""
+    """Return the resource spec with the read-only fields from its type's manifest, such as `required_proof`."""
     every = manifest.has(Characteristic.DELETE_REQUIRES_ALL_NODES)
     return replace(
         spec,
@@ -469,7 +460,6 @@ def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSp
 
 
 def _action_problems(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
-    """Return a problem for each chosen action that the resource type does not allow."""
     problems, kind = list[Problem](), manifest.name
     if values.get("already_running_action") == "adopt" and not manifest.can_adopt:
         problems.append(error("cannot_adopt", where="common.already_running_action", type=kind))
@@ -479,14 +469,12 @@ def _action_problems(manifest: Manifest, values: Mapping[str, PropertyValue]) ->
 
 
 def _loss_problems(manifest: Manifest, acceptable_loss: PropertyValue) -> list[Problem]:
-    """Return a problem if the resource type can lose acknowledged changes, but the resource must not."""
     if manifest.keeps_acknowledged_changes or acceptable_loss == "any":
         return []
     return [error("loss_not_allowed", where="common.acceptable_loss", type=manifest.name)]
 
 
 def _replica_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
-    """Return a warning for each replica property that is set, although the resource type has no replicas."""
     return [
         warning("type_without_replicas", where=f"common.{name}", property=name, type=manifest.name)
         for name, default in _REPLICA_DEFAULTS.items()
@@ -514,7 +502,7 @@ def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple
 def _delayed_change_warnings(
     view: ClusterView, manifest: Manifest, before: ResourceSpec, after: ResourceSpec
 ) -> list[Problem]:
-    """Return a warning if changed properties take effect only when the resource next comes online (5024 in WSFC)."""
+    """Warn about changed properties that take effect only at the resource's next start."""
     assignment = assignment_of(view, after.group)
     owner = str(assignment.owner) if assignment is not None else ""
     old, new = values_on(before.properties, owner), values_on(after.properties, owner)

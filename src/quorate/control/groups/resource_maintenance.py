@@ -57,10 +57,6 @@ def set_resource_maintenance(
 
 
 def _problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
-    """Return why the resource cannot be in maintenance.
-
-    The resource must be online, its group must stay on its node, and the resource type must support maintenance.
-    """
     found = not_online_problems(view, spec, frozenset({"online"}))
     manifest = types.find(spec.type)
     if manifest is not None and not manifest.can_be_maintained:
@@ -70,7 +66,7 @@ def _problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> li
 
 
 def not_online_problems(view: ClusterView, spec: ResourceSpec, states: frozenset[ResourceState]) -> list[Problem]:
-    """Return a problem if the resource is not in one of these states, or if its group is leaving the node."""
+    """Return a problem if the resource is not in one of `states`, or if its group is moving to another node."""
     assignment, state = assignment_of(view, spec.group), resource_status(view, spec).state
     if assignment is not None and assignment.is_moving:
         return [error("resource_leaves_node", where="resource", resource=view.resource_name(spec))]

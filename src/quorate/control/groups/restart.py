@@ -64,7 +64,7 @@ def _restart(
     *,
     ignore_locked: bool,
 ) -> Transaction[ChangeResult]:
-    """Request the restart, unless something could not start again afterwards."""
+    """Build the restart request. Raises Refused if an affected resource could not start again."""
     require_single_instance(view, about)
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
@@ -89,9 +89,10 @@ def _restart(
 
 
 def until_restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, ChangeResult], Condition]:
-    """Return a factory for the condition that the owner has stopped everything, and that `online` holds again.
+    """Return a factory for a wait condition that is met when a restart has finished.
 
-    The condition fails if the group has left its node, even if it now runs on another one.
+    `online` builds the condition for the restarted group or resource being online. The wait fails if the group has
+    moved to another node.
     """
 
     def until(before: ClusterView, done: ChangeResult) -> Condition:

@@ -9,9 +9,9 @@ from quorate.model.resources.resource_type import Manifest
 
 
 def secret_problems(manifest: Manifest, given_as_secret: Iterable[str]) -> list[Problem]:
-    """Return a problem for each secret that would be stored as plaintext.
+    """Return a problem for each property that was given as a secret, but that the type stores as plaintext.
 
-    Refuse such a request before other validation, whose messages can echo a value that is not marked secret.
+    Refuse such a request before other validation, whose messages could echo the value.
     """
     secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
     clear = dict.fromkeys(found.name for found in map(manifest.find, given_as_secret) if found and not found.secret)

@@ -1,4 +1,4 @@
-"""Refuse properties that a resource's program cannot use on one of its nodes. The API queries the nodes."""
+"""Prepare and evaluate the preflight check in which each node tests a resource's new properties."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ from quorate.model.text.formatting import join_names
 def preflight_values(
     manifest: Manifest, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> dict[str, PropertyValue] | None:
-    """Return the resulting non-secret properties for a preflight check, or None if they are invalid or unchanged."""
+    """Merge `given` into a resource's properties for testing on the nodes, without secrets.
+
+    Return None if the result is invalid or unchanged, so that there is nothing to test.
+    """
     previous = current.properties if current is not None else {}
     secrets = {one.name for one in manifest.properties if one.secret}
     merged = merged_properties(manifest, previous, parse_private_properties(manifest, given))
@@ -36,9 +39,10 @@ def preflight_values(
 def preflight_problems(
     view: ClusterView, manifest: Manifest, responses: Mapping[int, PreflightResult | None], *, is_new: bool
 ) -> list[Problem]:
-    """Return an error for each reason that nodes reported, and a problem for nodes that did not respond (None).
+    """Convert the nodes' preflight results for a resource's properties into problems.
 
-    A new resource needs no responses, because its first start reveals every fault.
+    None means that a node did not respond. That is a problem only for an existing resource, because a new resource's
+    first start reveals every fault.
     """
     nodes_by_reason = dict[str, list[str]]()
     for node, response in responses.items():

@@ -23,7 +23,7 @@ from quorate.model.resources.clones import instance_node, stored_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_GUARDED_GROUPS: Final = 400
-"""The maximum number of other groups that are guarded because they use capacity on the same node.
+"""The maximum number of other groups on a node that a start transaction guards for its capacity check.
 
 The size of a transaction is limited, and a lack of capacity endangers no data."""
 
@@ -58,9 +58,9 @@ def change_group_intent(
     left: int = 0,
     detail: str = "",
 ) -> Transaction[ChangeResult]:
-    """Build the transaction that writes a group's new intent. `about` is the group or one of its resources.
+    """Build the audited transaction that writes a group's intent (its desired-state record).
 
-    `left` is the node that the group should leave, if any.
+    `about` is the group or resource that the command names. `left` is the node that the group should leave, if any.
     """
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
@@ -96,7 +96,7 @@ def change_node_intent(
     warnings: tuple[Problem, ...] = (),
     guards: tuple[Guard, ...] = (),
 ) -> Transaction[ChangeResult]:
-    """Build the transaction that writes a node's new intent."""
+    """Build the audited transaction that writes a node's intent (its desired state: paused, draining, stopping)."""
     change = Transaction(
         guards=(guard_node_intent(view, node.node), *guards),
         writes=(put(f"{keys.INTENT_NODE}{node.node}", intent),),
@@ -106,16 +106,13 @@ def change_node_intent(
 
 
 def guard_node_intent(view: ClusterView, node: int) -> Guard:
-    """Return a guard that the node's intent is unchanged."""
+    """Return a transaction guard that fails if the node's intent (its desired-state record) has changed."""
     known = view.node_intents.get(node)
     return guard(f"{keys.INTENT_NODE}{node}", known)
 
 
 def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
-    """Return guards that the group's placement check still holds.
-
-    Neither the group's owner nor the other groups that the check has read may have changed.
-    """
+    """Guard the records that the group's anti-affinity and capacity checks have read."""
     known = view.assignments.get(spec.id)
     if not (spec.demand or spec.anti_affinity_class_names):
         return ()

@@ -154,10 +154,10 @@ def change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
 
 
 async def show_difference(context: Context, since: str, until: str, about: str) -> Difference:
-    """Return how the configuration differs between two revisions.
+    """Return how the cluster configuration differs between two store revisions.
 
-    A revision can be given as a number or as the id of a change. If `until` is empty, it means now. `about` selects one
-    object by its name or id. Raises Refused or TemporarilyRefused.
+    Each revision is given as a number or as the id of a change. An empty `until` means now. `about` selects one object
+    by its name or id. Raises Refused or TemporarilyRefused.
     """
     if not since:
         raise Refused([error("history_start_missing", where="since")])
@@ -182,10 +182,6 @@ async def show_difference(context: Context, since: str, until: str, about: str) 
 
 
 def _revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
-    """Return the revision that is given as a number or as the id of a change.
-
-    Raises Refused if the history does not contain this revision or change.
-    """
     revision = parse_uint(id_or_revision)
     if revision is None:
         return history.find(id_or_revision).revision
@@ -197,10 +193,7 @@ def _revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
 
 
 def _names_of(view: ClusterView, about: str) -> set[str]:
-    """Return the casefolded names and ids under which an object can appear in the history.
-
-    A group includes its current resources. The history qualifies a resource with its group only if necessary.
-    """
+    """Return the casefolded names and ids that identify an object in the history, including a group's resources."""
     spec, group = find_resource(view, about, []) if "/" in about else None, find_group(view, about, [])
     names = (about, spec.id, view.resource_name(spec)) if spec else (about,)
     return {name.casefold() for name in (*names, *(view.resources_of.get(group.id, {}) if group else ()))}
@@ -215,14 +208,13 @@ def _forgotten(revision: int, floor: int) -> Problem:
 
 
 DEFAULT_PAGE_SIZE: Final = 50
-"""The default page size of the history."""
 
 
 async def list_history(context: Context, part: PageRequest, about: str, text: str = "") -> PastChanges:
-    """Return the newest changes, or those before the change `part.after`, which is given by its id or revision.
+    """Return a page of the configuration change history, newest first.
 
-    `about` selects the changes of one object by its name or id, and `text` those whose records contain all its words.
-    Raises Refused or TemporarilyRefused.
+    The page's cursor is the id or revision of a change. `about` selects the changes of one object by its name or id,
+    and `text` those whose audit records contain all its words. Raises Refused or TemporarilyRefused.
     """
     wanted = part.limit or DEFAULT_PAGE_SIZE
     snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=READ_TIMEOUT_S)
@@ -256,7 +248,6 @@ async def list_history(context: Context, part: PageRequest, about: str, text: st
 
 
 def _result(view: ClusterView, change_id: str, revision: int) -> str:
-    """Return the outcome of the moves or the drill that the change requested."""
     moves, drill = view.planned_moves.get(revision), view.drills.get(change_id)
     if drill is not None:
         return drill_sentence(drill.record)
@@ -264,7 +255,6 @@ def _result(view: ClusterView, change_id: str, revision: int) -> str:
 
 
 def _revision_of(snapshot: StoreSnapshot, id_or_revision: str) -> int:
-    """Return the revision of a change. Raises Refused if no change has this id."""
     revision = parse_uint(id_or_revision)
     key = keys.AUDIT + id_or_revision.upper()
     found = next((item.mod_revision for item in snapshot.items if item.key == key), revision)

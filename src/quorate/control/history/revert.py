@@ -110,10 +110,7 @@ def _apply_step(
 def _wanted_object(
     view: ClusterView, history: ChangeHistory, past: RecordedChange, edit: Edit, problems: list[Problem], *, force: bool
 ) -> Plain | None:
-    """Return an object as it is now, but with the changed fields as they were before the past change.
-
-    Adds a problem for every later change that the revert would also undo.
-    """
+    """Return the current object with one past edit undone. Add a problem if that would lose a later change."""
     now, kind, name = cached_plain_spec(view, edit.key), _kind(edit.key), spec_name(edit.key, edit.before, edit.after)
     if edit.before is not None and now is None and edit.after is not None:
         later = _later_changes(history, past, edit.key)
@@ -140,7 +137,6 @@ def _wanted_object(
 
 
 def _merged(edit: Edit, now: Plain) -> Plain:
-    """Return the current object, but with the changed fields as they were before the past change."""
     before, after, made = edit.before or {}, edit.after or {}, dict(now)
     for field in dict.fromkeys((*before, *after)):
         old, new = before.get(field), after.get(field)
@@ -164,7 +160,6 @@ def _merged(edit: Edit, now: Plain) -> Plain:
 
 
 def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -> list[Problem]:
-    """Return a problem for each part of an object that the commands could not restore."""
     found = []
     for key, value in wanted.items():
         now = cached_plain_spec(view, key)
@@ -185,10 +180,7 @@ def _kind(key: str) -> str:
 
 
 def _later_changes(history: ChangeHistory, past: RecordedChange, key: str) -> str:
-    """Format the last few changes that users made to an object after a past change.
-
-    The history does not contain changes that the cluster made itself.
-    """
+    """Format the last three recorded changes to an object after `past`. Automatic changes are not recorded."""
     later = [
         f"revision {change.revision} by {change.record.author}"
         for change in reversed(history.changes)

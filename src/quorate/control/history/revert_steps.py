@@ -69,9 +69,9 @@ Step = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 
 
 class TargetState(LocalValue):
-    """The state that objects should have after the commands.
+    """The state that a revert should produce, with the current cache in `view`.
 
-    `wanted` maps each store key to its object, or to None if the object should not exist.
+    `wanted` maps each store key to its spec, or to None if the object should not exist.
     """
 
     view: ClusterView
@@ -79,7 +79,7 @@ class TargetState(LocalValue):
 
 
 def revert_steps(target: TargetState) -> Iterator[Step]:
-    """Yield the commands that bring the objects into the desired state, in execution order."""
+    """Yield the commands that restore the objects to their target state, in execution order."""
     view = target.view
     to_delete = [key for key, value in target.wanted.items() if value is None and cached_spec(view, key) is not None]
     back = [key for key, value in target.wanted.items() if value is not None and cached_spec(view, key) is None]
@@ -103,7 +103,7 @@ def _step(
     *request: *Request,
     new_id: str = "",
 ) -> Step:
-    """Return a step that runs a command with this request. An object that the command creates gets the id `new_id`."""
+    """Bind a command to its arguments. An object that the command creates gets the id `new_id`."""
 
     def step(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return command(view, *request, replace(change_context, id=new_id) if new_id else change_context)
@@ -112,7 +112,6 @@ def _step(
 
 
 def _ordered(found: list[str], record: Callable[[str], Value]) -> list[str]:
-    """Return the keys in order: groups before resources, and each resource after the resources that it depends on."""
     ranked: list[str] = sorted(key for key in found if not key.startswith(keys.SPEC_RESOURCE))
     left = {key.removeprefix(keys.SPEC_RESOURCE): key for key in found if key.startswith(keys.SPEC_RESOURCE)}
     while left:
@@ -347,10 +346,7 @@ def _network(view: ClusterView, now: NetworkSpec, wanted: NetworkSpec) -> Iterat
 
 
 def _checkpoints(own: str, now: tuple[Checkpoint, ...], wanted: tuple[Checkpoint, ...]) -> Iterator[Step]:
-    """Yield the commands that restore the checkpoints of a resource, with their previous ids.
-
-    The saved files of a removed checkpoint are deleted. The files of a restored checkpoint are saved again later.
-    """
+    """Yield the commands that restore a resource's checkpoint definitions, with their previous ids."""
     for point in now:
         if point not in wanted:
             yield _step(checkpoints.remove_checkpoint, own, point.id)
@@ -388,7 +384,7 @@ def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
 
 
 def _expression(target: TargetState, view: ClusterView, expression: Expression) -> str:
-    """Format a dependency with the current names of resources. A deleted resource gets its name from the history."""
+    """Format a dependency expression with current resource names, or the recorded names of deleted resources."""
 
     def name(own: str) -> str:
         known = view.resources.get(own)

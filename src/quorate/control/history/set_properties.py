@@ -56,7 +56,7 @@ def type_violations(view: ClusterView, types: TypeCatalogue, request: SetPropert
 def changed_resources(
     view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest
 ) -> list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]:
-    """Return each resource that gets private properties: its name in the request, the resource, and the properties."""
+    """Return (requested name, spec, properties) for each resource whose type-specific properties the request sets."""
     found = list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]()
     unknown = list[Problem]()
     for one in request.objects:
@@ -75,9 +75,9 @@ def set_properties(
     *,
     violations: Mapping[str, list[Problem]] | None = None,
 ) -> Transaction[ChangeResult]:
-    """Set properties of several objects atomically. Raises Refused with every problem of every object.
+    """Set properties of several objects atomically. Raises Refused with the problems of all objects.
 
-    `violations` is the result of `type_violations`.
+    `violations` holds the problems that the resource types have already found, by resource name.
     """
     problems: list[Problem] = []
     warnings: list[Problem] = []
@@ -128,10 +128,7 @@ def _change(
 
 
 def _resource(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalogue) -> ResourceChange:
-    """Return the change of one resource.
-
-    A property is private if the resource type defines it and no common property has this name.
-    """
+    """Split a resource's properties into common and type-specific ones. A common name takes precedence."""
     manifest = _manifest(view, one, types)
 
     def private(name: str) -> bool:
@@ -145,7 +142,6 @@ def _resource(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalo
 
 
 def _shown(view: ClusterView, one: ObjectPropertiesRequest, change_context: ChangeContext) -> dict[str, PropertyValue]:
-    """Return the properties for the audit record, without the values of secret properties."""
     manifest = _manifest(view, one, change_context.types) if one.kind == "resource" else None
     secrets = {n for n in one.properties if manifest is not None and (d := manifest.find(n)) is not None and d.secret}
     return {name: "(set)" if name in secrets else value for name, value in one.properties.items()}

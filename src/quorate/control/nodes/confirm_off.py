@@ -1,9 +1,8 @@
 """Confirm that a node is powered off: manual fencing (design §4 rule 10, decision 0060).
 
 The command adds the confirmation to the suspicion in the node's member record. Another node can then declare the
-unreachable node down without further waiting (`core.authority.failure_detection`). A node can also be declared down
-because its lease expired. An operator can still confirm later that it is off, if groups require a stronger proof
-(`core.fencing.required_proof`).
+unreachable node down without further waiting (`core.authority.failure_detection`). If the node is already down because
+its lease expired, an operator can still confirm it for groups that require fencing (`core.fencing.required_proof`).
 
 The transaction guards the member record. A live node clears the suspicion, which changes this record. The confirmation
 then either comes too late and is refused, or is removed together with the suspicion.
@@ -62,7 +61,6 @@ def confirm_off(
 
 
 def _alive_problems(view: ClusterView, node: NodeSpec, record: MemberRecord, heard: frozenset[int]) -> list[Problem]:
-    """Return a problem for each sign that the node is alive."""
     found: list[Problem] = []
     if record.state == "up" and record.suspicion is None:
         found.append(error("node_not_suspected", where="node", node=node.name))
@@ -75,18 +73,11 @@ def _alive_problems(view: ClusterView, node: NodeSpec, record: MemberRecord, hea
 
 
 def _is_up_but_silent(view: ClusterView, node: int) -> bool:
-    """Return True if the node has stayed up for a long time although none of its heartbeats arrive.
-
-    A node that has really failed is soon declared down.
-    """
+    """Return True if the node has long kept its membership although its heartbeats are lost, so it must be alive."""
     return node not in possibly_down(view) and any(sender == node for _, sender in view.blocked_pairs)
 
 
 def _hears(view: ClusterView, receiver: int, sender: int) -> bool:
-    """Return True if `receiver` last reported that it receives heartbeats from `sender` on some network.
-
-    Only a report from its current incarnation counts.
-    """
     known, member = view.paths.get(receiver), view.authority.members[receiver].record
     if known is None or known.record.incarnation != member.incarnation:
         return False

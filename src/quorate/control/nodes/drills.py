@@ -1,4 +1,4 @@
-"""Commands that start, stop and list drills (decision 0189).
+"""Commands that start, stop and list failover drills, which inject a failure on purpose (decision 0189).
 
 A command only records the request. The coordinator starts the drill after checking again that it is safe.
 """
@@ -28,7 +28,7 @@ from quorate.schema.nodes import DrainRequest
 
 
 def requested_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Drill:
-    """Build the record of a requested drill. Raises Refused if its node or resource does not exist."""
+    """Build the store record for a failover drill request. Raises Refused if its target does not exist."""
     node, resource = 0, ""
     if request.kind == "crash":
         spec = require(find_resource, view, request.target)
@@ -47,7 +47,7 @@ def requested_drill(view: ClusterView, request: NewDrill, change_context: Change
 
 
 def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Record the request for a drill. The coordinator starts it within seconds, if it is still safe."""
+    """Request a failover drill. The coordinator injects the failure within seconds, if that is still safe."""
     drill = requested_drill(view, request, change_context)
     if (other := active_drill(view)) is not None:
         raise Refused([error("drill_under_way", where="drill", id=other.id)])
@@ -60,9 +60,9 @@ def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeCont
 def preview_drill(
     view: ClusterView, request: NewDrill, change_context: ChangeContext, violations: Iterable[Problem]
 ) -> Transaction[ChangeResult]:
-    """Build a transaction with the same effects as the drill, for a preview.
+    """Simulate a failover drill for a dry run: build a transaction with the same effects, not to be committed.
 
-    Violations that would make the cluster refuse the drill now become warnings.
+    `violations`, the problems that would prevent the drill now, are returned as warnings.
     """
     drill = requested_drill(view, request, change_context)
     writes: tuple[Write, ...]
@@ -79,7 +79,7 @@ def preview_drill(
 
 
 def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Stop a running drill, and undo its effects."""
+    """Stop a running failover drill, and undo its effects."""
     known = view.drills.get(name)
     if known is None or known.record.state not in ACTIVE:
         raise Refused([error("drill_not_active", where="drill", id=quoted(name))])
@@ -91,7 +91,7 @@ def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> T
 
 
 def until_drill_ended(drill_id: str) -> Condition:
-    """Return a condition that is met when the drill has succeeded."""
+    """Return a wait condition that is met when a failover drill succeeds, and fails if it ends otherwise."""
 
     def check(view: ClusterView) -> Outcome:
         known = view.drills.get(drill_id)
@@ -103,7 +103,7 @@ def until_drill_ended(drill_id: str) -> Condition:
 
 
 def list_drills(context: ReadContext) -> DrillList:
-    """Return the recorded drills, newest first."""
+    """Return the recorded failover drills, newest first."""
     view = context.view
     found = [_view(view, known.record) for _, known in sorted(view.drills.items(), reverse=True)]
     return DrillList(as_of=as_of(context), drills=tuple(found))

@@ -67,20 +67,13 @@ def evict_node(
 
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
-    """Return a problem for every group that still waits for a proof about the node.
-
-    The eviction would delete the node's record, and with it all proofs about the node. Groups that need such a proof
-    would wait forever.
-    """
+    """Refuse the eviction while groups wait for the node to be fenced: they would wait forever without its record."""
     names = (view.groups[group].record.name for group in groups_that_need_proof(view, node.node))
     return [error("group_waits_for_proof", where="node", group=name, node=node.name) for name in names]
 
 
 def _group_problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem]:
-    """Return a problem for each group that cannot leave the node.
-
-    Also return a problem for each resource that could run on no other node.
-    """
+    """Return a problem for each group that cannot leave the node, and for each resource that can run only there."""
     found: list[Problem] = []
     if node.node in view.authority.up():
         for group in unmovable_groups(view, node.node):

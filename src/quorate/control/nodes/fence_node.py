@@ -1,6 +1,7 @@
 """Fence a node on request: power it off with its fence devices.
 
-This creates no proof. The other nodes detect the loss as after any power failure, and then obtain their own proof.
+The cluster does not record this as a successful fencing. The other nodes detect the loss as after any power failure,
+and then verify it in the usual way.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from quorate.runtime.threads import in_thread
 def record_fence_request(
     view: ClusterView, name: str, acting_node: int, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Write the request's audit record, so that a node without quorum cannot fence.
+    """Validate a manual fencing request and write its audit record, which fails on a node without quorum.
 
-    `acting_node` is the acting node.
+    `acting_node` is the node that will call the fence agents. It cannot fence itself.
     """
     node = require(find_node, view, name)
     problems = [] if fence_levels(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
@@ -35,7 +36,7 @@ def record_fence_request(
 
 
 async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
-    """Try each level of fence devices in turn. Return their failures, or nothing if one level succeeded."""
+    """Fence a node, trying each fencing level in turn. Return () if one succeeded, else the failure of each."""
     problems = list[Problem]()
     for level in fence_levels(context.view, node.node):
         for device in level:

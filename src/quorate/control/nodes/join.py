@@ -34,7 +34,7 @@ MAX_NODES: Final = 64
 MAX_CLOCK_SKEW_S: Final = 23 * 3600
 """The maximum clock skew. A new certificate is backdated by 24 hours, so with more skew a node would reject it."""
 LATEST_TIME_S: Final = 2e11
-"""Python cannot format a time after the year 9999."""
+"""The highest Unix time that error messages format. Python cannot format a time after the year 9999."""
 MAX_PORT: Final = 65_535
 
 
@@ -47,7 +47,7 @@ class JoinResult(Value, frozen=True, kw_only=True):
 
 
 def token_key(secret_hex: str) -> str:
-    """Return the store key of the record of the token with this secret."""
+    """Return the store key of the join token with this hex-encoded secret."""
     try:
         secret = bytes.fromhex(secret_hex)
     except ValueError:
@@ -109,7 +109,7 @@ def enroll(
 
 
 def author_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
-    """Return guards that the author of an unused token still has access. Raises Refused if not."""
+    """Return guards that fail if a join token's creator loses access. Raises Refused if that has happened."""
     if not token.credential:
         return ()
     found = valid_credentials(view, at_s).get(token.credential)
@@ -119,7 +119,7 @@ def author_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[G
 
 
 def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:
-    """Return problems if the token has expired at `at_s`, or if the machine's clock is too far off."""
+    """Return problems if a join token has expired at `at_s`, or if the joining machine's clock is too far off."""
     problems = []
     if token.expires_s < at_s:
         problems.append(
@@ -132,7 +132,7 @@ def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Pro
 
 
 def joining_problems(view: ClusterView, cluster: ClusterSpec, request: EnrolmentRequest, at_s: float) -> list[Problem]:
-    """Return everything that prevents a machine from joining now, except for problems of its token and certificate."""
+    """Return the problems that prevent a machine from joining now. Its token and CSR are checked elsewhere."""
     problems = _delay_problems(view, cluster, at_s)
     offered = Software(version=request.version, release=request.release, lowest_release=request.lowest_release)
     why = incompatibility(view, cluster.next_node, offered)
@@ -151,7 +151,7 @@ def joining_problems(view: ClusterView, cluster: ClusterSpec, request: Enrolment
 def check_token(
     view: ClusterView, token: KeyValue | None, use: Literal["node", "witness"], key_hash: str | None
 ) -> tuple[KeyValue, TokenRecord]:
-    """Return the record of the token. Raises Refused if the caller may not use the token for this purpose."""
+    """Validate a join token for this use, and return its store item and decoded record. Raises Refused."""
     record = decode(token.value, TokenRecord, token.key) if token is not None else None
     if record is None or token is None or (record.used_by and record.used_by != key_hash):
         # Unknown and used tokens get the same response, so that guessing tokens reveals nothing.
@@ -208,9 +208,9 @@ def _enrolled(view: ClusterView, cluster: ClusterSpec, node: NodeSpec) -> JoinRe
 
 
 def _delay_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> list[Problem]:
-    """Return a problem if a node was evicted only a short time ago (AddEvictDelay, behaviours 02 §5.1).
+    """Refuse a join within `add_evict_delay_s` after the last eviction (behaviours 02 §5.1).
 
-    The clocks of nodes can differ. So the remaining time is never longer than the configured delay.
+    The remaining time is capped at that delay, because node clocks can differ.
     """
     last = max(
         (known.record for known in view.evicted.values()), key=lambda evicted_node: evicted_node.at_s, default=None
@@ -233,7 +233,6 @@ def _delay_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> lis
 
 
 def _port_problems(request: EnrolmentRequest) -> list[Problem]:
-    """Return a problem for each port number that is out of range."""
     ports = {name: getattr(request, name) for name in ("api_port", "heartbeat_port", "client_port", "peer_port")}
     return [error("port_range", where=name, port=port) for name, port in ports.items() if not 0 < port <= MAX_PORT]
 

@@ -23,7 +23,7 @@ from quorate.model.problems import Problem, error, quoted
 
 
 def with_detected_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
-    """Return the request with the machine's address added for each cluster network that it has not named."""
+    """Return a join request with the machine's addresses filled in for the cluster networks that it omits."""
     found = dict(request.networks)
     for network, prefix in cluster.networks.items():
         for given in request.addresses:
@@ -72,7 +72,7 @@ def network_problems(view: ClusterView, cluster: ClusterSpec, networks: dict[str
 
 
 def new_networks(view: ClusterView, cluster: ClusterSpec, networks: dict[str, str]) -> tuple[NetworkSpec, ...]:
-    """Return the machine's subnets in which the cluster had no node before, as new networks."""
+    """Return a `NetworkSpec` for each subnet of a joining machine that is new to the cluster."""
     recorded = {known.record.name for known in view.networks.values()}
     known = dict.fromkeys((*recorded, *cluster.client_networks, *cluster.networks), "")
     return tuple(
@@ -84,9 +84,9 @@ def new_networks(view: ClusterView, cluster: ClusterSpec, networks: dict[str, st
 def _addresses_on_new_networks(
     cluster: ClusterSpec, networks: dict[str, str], known: Mapping[str, str]
 ) -> dict[str, Interface]:
-    """Return the machine's addresses on networks that the cluster does not have yet.
+    """Return a joining machine's addresses on networks that are new to the cluster.
 
-    A cluster with fabric addresses accepts no such networks, because fabric addresses are not routable.
+    Return none if etcd uses internal (fabric) addresses, because those cannot be routed to other subnets.
     """
     if cluster.fabric_prefix:
         return {}
@@ -100,7 +100,6 @@ def _addresses_on_new_networks(
 
 
 def _address_problems(view: ClusterView, address: str, where: str) -> list[Problem]:
-    """Return a problem if another node already has this address."""
     holder = next((k.record for k in view.nodes.values() if address in k.record.addresses.values()), None)
     if holder is None:
         return []

@@ -38,9 +38,9 @@ def create_token(
     secret: bytes,
     credential: str = "",
 ) -> Transaction[NewToken]:
-    """Create a token with which one machine can join. The token contains the API addresses of all nodes.
+    """Create a single-use token with which a machine can join. It contains the API addresses of all nodes.
 
-    `credential` is the author's credential. The token is valid only while that is.
+    `credential` identifies its creator's certificate or password. The token is revoked together with that.
     """
     hours = request.hours
     if not 1 <= hours <= MAX_TOKEN_HOURS:
@@ -66,10 +66,7 @@ def create_token(
 
 
 async def list_tokens(context: Context) -> TokenList:
-    """Return every token that the cluster still has on record.
-
-    Raises TemporarilyRefused if the store is unavailable.
-    """
+    """Return all join tokens, including used and expired ones. Raises TemporarilyRefused if the store is down."""
     stored = await read_store(context, prefixes=(keys.TOKEN,))
     now_s = context.wall_time_s()
     valid = valid_credentials(context.view, now_s)
@@ -95,10 +92,9 @@ async def find_token_key(context: Context, id_prefix: str) -> str:
 def revoke_token(
     view: ClusterView, stored: KeyValue | None, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Revoke a token, so that nobody can join with it.
+    """Revoke an unused join token.
 
-    A token that was used cannot be revoked. The node that joined with the token can be evicted instead. After that, the
-    token lets nobody join, so nothing needs to change.
+    Raises Refused if a current node or a witness host has used it. No-op if it has expired or its node was evicted.
     """
     if stored is None:
         raise Refused([error("token_unknown", where="token")])

@@ -102,7 +102,7 @@ def enroll_witness(
 
 
 def witnessed_node(spec: NodeSpec) -> WitnessedNode:
-    """Return the data about a node that a witness host needs."""
+    """Return the fields of a node's spec that a witness host needs: its name, addresses, ports and public key."""
     return WitnessedNode(
         node=spec.node,
         name=spec.name,

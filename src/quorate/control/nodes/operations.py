@@ -51,7 +51,6 @@ def _in_progress(view: ClusterView) -> Iterator[Operation]:
 
 
 def _has_groups(view: ClusterView, node: int) -> bool:
-    """Return True if groups are still on the node. A drained node stays drained, but the operation has ended."""
     return any(known.record.owner == node for known in view.assignments.values())
 
 

@@ -111,7 +111,7 @@ RECORDING_PROBLEMS: Final = {
     *("store_unavailable", "outcome_unknown", "node_down"),
     *("store_full", "store_with_damaged_member", "store_alarm"),
 }
-"""Codes of problems that prevent the cluster from recording a stop, but do not prevent the stop itself."""
+"""Codes of problems that prevent writing a node's stop request to the store. The node stops anyway."""
 
 
 def rename_node(
@@ -182,9 +182,9 @@ def _stop(
 
 
 def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Problem, ...]) -> ChangeResponse:
-    """Build the response to a node stop that cannot be recorded, but happens anyway.
+    """Build the API response for a node that stops although its stop request could not be written to the store.
 
-    Raises Refused if the problems forbid the stop itself.
+    Raises Refused if `problems` forbid the stop itself.
     """
     known = view.nodes.get(node)
     if known is None or {problem.code for problem in problems} - RECORDING_PROBLEMS:
@@ -195,10 +195,7 @@ def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Probl
 
 
 def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...]:
-    """Return a warning if the cluster would have too few votes without this node (behaviours 02 §7.4).
-
-    It is only a warning, because the administrator requested the stop.
-    """
+    """Warn if stopping the node costs the quorum. An explicit stop is never refused for that (behaviours 02 §7.4)."""
     voters = view.authority.voters
     left = voters & voters_left_after(view, {node.node})  # the remaining voters, including the quorum resource
     majority = majority_of(len(voters))

@@ -66,9 +66,9 @@ def change_node(
 
 
 def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
-    """Return the problems that would arise if this node lost its vote.
+    """Return an error if removing this node's vote would lose the quorum, or a warning if no spare vote remains.
 
-    Other nodes that are already losing their vote do not count as voters, either.
+    Other nodes that are already losing their vote are not counted as voters.
     """
     nodes_with_weight = {n for n, known in view.nodes.items() if known.record.weight and n != node.node}
     where = "properties.weight"

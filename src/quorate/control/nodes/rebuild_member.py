@@ -82,15 +82,15 @@ def until_member_rebuilt(node: int) -> Condition:
 
 
 def member_older_problem(name: str, what: str) -> Problem:
-    """Return the problem that an etcd member must not run, because its disk has older data than before.
+    """Build the error for an etcd member that must not start, because its data directory was rolled back.
 
-    The node reports this problem itself when it cannot reach the store.
+    The node reports this error itself when it cannot reach the store.
     """
     return error("store_member_older", where="store", node=name, why=what)
 
 
 def member_failure_problem(name: str, status: MemberStatus) -> Problem:
-    """Return the problem that describes why an etcd member is failing."""
+    """Build the error that describes why a node's etcd member is failing."""
     where, why = f"node.{name}", status.detail or "no response"
     if status.port:
         return error("store_port_taken", where=where, node=name, why=why, port=status.port)
@@ -104,7 +104,7 @@ def member_failure_problem(name: str, status: MemberStatus) -> Problem:
 
 
 def failed_tasks_problem(name: str, failed_tasks: Mapping[str, str]) -> Problem:
-    """Return the problem of a node whose background tasks have failed. `failed_tasks` maps them to error classes."""
+    """Build the warning about a node's failed background tasks. `failed_tasks` maps task names to error classes."""
     tasks = ", ".join(f"{task} ({kind})" for task, kind in failed_tasks.items())
     return warning("tasks_failed", where=f"node.{name}", node=name, tasks=tasks)
 

@@ -20,7 +20,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 
 
 def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Request that the node switch to the installed version. All its groups stay online."""
+    """Request an in-place upgrade of a node to the version installed on it. Its groups stay online."""
     node = require(find_node, view, name)
     member = view.authority.up().get(node.node)
     if member is None:
@@ -39,7 +39,7 @@ def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) ->
 
 
 def until_node_upgraded(node: int) -> Condition:
-    """Return a condition that is met when the node runs the installed version. It fails if the upgrade does."""
+    """Return a wait condition that is met when the node's in-place upgrade succeeds, and fails if it does not."""
 
     def check(view: ClusterView) -> Outcome:
         if node not in view.authority.up():

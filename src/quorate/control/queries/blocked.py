@@ -1,6 +1,6 @@
-"""Find actions that the cluster is deliberately holding back, for the problems that `status` shows.
+"""Find the actions that the cluster is deliberately holding back, for `quorate status`.
 
-Groups wait for a proof, resources do not stop, or failover is suspended. Each problem says what would end the wait.
+Groups wait for fencing, resources do not stop, or failover is suspended. Each problem says what would end the wait.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
 
 
 def proof_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each group that waits for a proof.
+    """Return an error for each group whose failover waits for confirmation that its failed owner is off.
 
-    Also return a warning for each group whose required proof only an operator could give.
+    Also warn about each group for which only an operator could confirm that, for lack of a watchdog or fence device.
     """
     found: list[Problem] = []
     for group, known in sorted(view.groups.items(), key=lambda entry: entry[1].record.name):

@@ -29,7 +29,6 @@ from quorate.model.text.formatting import join_names
 from quorate.schema.can_run import CanRunRequest, CanRunResponse, CheckView
 
 MAX_NAMED_NODES: Final = 5
-"""The maximum number of nodes that are named in a sentence."""
 NEGATIONS: Final = {
     " there is a ": " there is no ",
     " there is an ": " there is no ",
@@ -40,9 +39,9 @@ NEGATIONS: Final = {
 
 
 def build_preflight(context: Context, request: CanRunRequest) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
-    """Build the preflight request, and return it with the possible owners that are up. Raises Refused.
+    """Build the request that asks nodes whether they could run a new resource, and return it with those nodes.
 
-    The request contains no secrets, because no check needs them.
+    The nodes are the possible owners that are up. Raises Refused.
     """
     view, problems = context.view, list[Problem]()
     manifest = context.types.find(request.type)
@@ -86,8 +85,6 @@ def show_preflight(
 
 
 class _Responders(LocalValue):
-    """The nodes that have responded, for use in sentences."""
-
     count: int
     noun: str
     has_silent: bool
@@ -112,7 +109,6 @@ def _type_checks(type_name: str, heard: Mapping[str, PreflightResult]) -> dict[s
 
 
 def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckView:
-    """Return the results of one check on several nodes."""
     first = next(iter(results.values()))
     failed = {node: check.reason for node, check in results.items() if not check.passed}
     passed = tuple(node for node in results if node not in failed)
@@ -150,7 +146,7 @@ def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckVie
 
 
 def _negated(sentence: str, not_on: str, fails_on: str) -> str:
-    """Negate the sentence of a check that has failed. It names the nodes in one of two ways."""
+    """Negate a check's description, and append `not_on`. If no verb can be negated, say that it fails on `fails_on`."""
     for verb, negated in NEGATIONS.items():
         if verb in f" {sentence} ":
             return f"{f' {sentence} '.replace(verb, negated, 1).strip()} on {not_on}"
@@ -158,7 +154,6 @@ def _negated(sentence: str, not_on: str, fails_on: str) -> str:
 
 
 def _places(passed: Sequence[str], failed: Mapping[str, str], responders: _Responders) -> str:
-    """Return where a check has passed, as the end of a sentence."""
     if len(passed) == responders.count:
         return (
             f"on all {responders.count} {responders.many}" if responders.count > 1 else f"on the only {responders.one}"
@@ -171,7 +166,6 @@ def _places(passed: Sequence[str], failed: Mapping[str, str], responders: _Respo
 
 
 def _taken_addresses(context: Context, manifest: Manifest, preflight: PreflightRequest) -> list[CheckView]:
-    """Return a result for each address of the new resource that the cluster already uses."""
     if manifest.resource_class is not ResourceClass.NETWORK:
         return []  # the type only refers to addresses, and does not configure them
     names = [one.name for one in manifest.properties if one.form is PropertyForm.IP_ADDRESS]
@@ -190,7 +184,6 @@ def _taken_addresses(context: Context, manifest: Manifest, preflight: PreflightR
 
 
 def _owner_of(context: Context, address: str) -> str:
-    """Return the node or the resource that has an address, online or not. Return "" if the cluster does not use it."""
     view = context.view
     for node in view.nodes.values():
         if address in node.record.addresses.values():
@@ -204,7 +197,6 @@ def _owner_of(context: Context, address: str) -> str:
 
 
 def _normal(value: object) -> str:
-    """Return an IP address in its canonical form, or "" if the value is not an address."""
     try:
         return str(ipaddress.ip_address(value)) if isinstance(value, str) else ""
     except ValueError:

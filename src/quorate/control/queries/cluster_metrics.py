@@ -1,6 +1,6 @@
 """Cluster-wide metrics: quorum, nodes, groups, resources, and the availability of each group.
 
-Only the coordinator exports them, so that nothing is counted twice. A node that hears no coordinator exports them
+Only the coordinator exports them, so that nothing is counted twice. A node that cannot reach a coordinator exports them
 itself, so that the outage is visible if the cluster has lost its quorum.
 """
 
@@ -158,7 +158,7 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
 
 
 def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metric]:
-    """Yield the states of all nodes and their groups, or only of `only`: without a lease, the rest is stale."""
+    """Yield state metrics of nodes, groups and resources. `only` limits them to nodes whose state is not stale."""
     view, wall_s = context.view, context.wall_time_s()
     names = {node: node_name(view, node) for node in view.nodes if only is None or node in only}
     nodes = GaugeMetricFamily("quorate_cluster_node_state", "1 for the state of the node.", labels=("node", "state"))

@@ -1,7 +1,7 @@
-"""Explain why a group, node or resource is in its state, and what would help (promise 5).
+"""Explain why a group, node or resource is in its state, and what would help.
 
-`core.explain` finds the reasons, and this module turns them into API responses. Each response has a headline, and its
-other fields omit what the headline says.
+`core.explain` finds the reasons, and this module turns them into API responses. Each response has a one-sentence
+headline, which its other fields do not repeat.
 """
 
 from __future__ import annotations
@@ -44,16 +44,16 @@ from quorate.schema.explanations import (
 )
 
 MAX_HEADLINE_NAMES: Final = 4
-"""The maximum number of nodes or groups that a headline names. Beyond that, it gives their count."""
+"""The maximum number of nodes or groups that an explanation's summary lists. Beyond that, it gives a count."""
 
 
 def decision_time_now(context: ReadContext) -> DecisionTime:
-    """Return the current `DecisionTime`, as far as this node knows it."""
+    """Return the current time inputs for placement decisions, without node uptimes (only the coordinator has them)."""
     return decision_time_at(context.view, context.wall_time_s(), {})
 
 
 def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
-    """Explain why a group is on its node, and why it does not run. Raises Refused if there is no such group."""
+    """Explain why a group is on its node and, if it is not running, why not. Raises Refused for an unknown name."""
     instance = parse_instance_name(context.view, name)  # if the instance is not running, its group says why
     spec = find_group_or_instance(context.view, name, []) or (
         instance[0] if instance else require(find_group, context.view, name)
@@ -94,7 +94,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
 def _group_headline(
     view: ClusterView, group: str, found: Explanation, state: GroupState
 ) -> tuple[str, tuple[str, ...]]:
-    """Return the headline about a group, and how the group came to its node if that matters and is not part of it."""
+    """Return a group's one-sentence summary, and a sentence on how it came to its node if the summary omits that."""
     name, owner, assignment = found.group, found.owner_name, assignment_of(view, group)
     arrival = f", {found.arrival}" if found.arrival else ""
     if found.running and view.groups[group].record.is_cloned:
@@ -133,7 +133,6 @@ def _some(names: Sequence[str], noun: str) -> str:
 
 
 def _besides(headline: str, sentences: Iterable[str]) -> tuple[str, ...]:
-    """Return the sentences that are not part of the headline."""
     return tuple(one for one in sentences if one.removesuffix(".") not in headline)
 
 

@@ -1,7 +1,8 @@
 """Count resource failures across nodes, and find the flags and problems of resources and groups (FR-21).
 
-Every node that ran a group has left a last report about it. When the failure counts are cleared, all earlier failures
-stop counting, on whichever node they happened (behaviours 03 §7.3). `core.group_run` decides when a failure is counted.
+The counts come from the last status report of every node that ran the group. When they are cleared, all earlier
+failures are ignored, on whichever node they happened (behaviours 03 §7.3). `core.group_run` decides when a failure is
+counted.
 """
 
 from __future__ import annotations
@@ -46,8 +47,7 @@ Flag = Literal[
 ]
 """A notable condition of a resource, shown beside its state. docs/reference/resources.md describes each flag."""
 MAX_EXPLAINED_GROUPS: Final = 20
-"""The maximum number of unavailable groups for which the status runs `explain` to find a cause that no resource
-reports. That is slow."""
+"""The maximum number of unavailable groups for which `quorate status` runs the slow root-cause analysis."""
 
 
 def failure_counts(view: ClusterView, resource: ResourceSpec) -> FailureCounts:
@@ -97,9 +97,9 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
 
 
 def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem]) -> list[Problem]:
-    """Return the failures of resources that an administrator might not notice from the states of groups.
+    """Return warnings about resources that group states do not reveal, such as frequent restarts.
 
-    A cause that one of the `outages` names is not repeated.
+    Details that already appear in the group errors `outages` are not repeated.
     """
     found: list[Problem] = []
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
@@ -130,10 +130,7 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
 
 
 def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: ResourceStatus) -> list[Problem]:
-    """Return a warning if a resource runs with old settings.
-
-    A mistake in the new ones would only show in a failover.
-    """
+    """Warn if a resource still runs with old settings: a mistake in the new ones would surface in a failover."""
     name, properties = view.resource_name(resource), ", ".join(status.flags.waiting_properties)
     if not properties:
         return []
@@ -208,7 +205,6 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
 
 
 def _missing_instances(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
-    """Return one warning for all instances of a cloned group that should be working but are not."""
     found = describe_instances(view, view.groups[group.id].record, wall_s)
     if not (missing := [one for one in found.nodes if one.is_missing]):
         return []
@@ -237,7 +233,7 @@ def _reported_cause(view: ClusterView, group: str) -> str:
 
 
 def _explained_cause(view: ClusterView, group: GroupView, wall_s: float) -> str:
-    """Return why nothing of a group runs, with the first few reasons."""
+    """Return the reason why a group is not running, from the placement explanation, or "" if there is none."""
     if group.state not in {"offline", "on_hold"}:
         return f"it is moving to {group.moving_to}" if group.moving_to else ""
     found = explain_group(view, group.id, decision_time_at(view, wall_s, {}))

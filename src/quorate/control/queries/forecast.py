@@ -29,7 +29,7 @@ from quorate.schema.previews import Forecast, LossView, Preview, StepView, Unser
 
 
 def preview_of(context: ReadContext, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
-    """Predict what the cluster would do if its state were `changed_view`.
+    """Predict which groups the cluster would start, stop or move if its state were `changed_view`.
 
     The prediction modifies `changed_view`, so the caller cannot reuse it.
     """
@@ -164,9 +164,9 @@ def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: LossFo
 def _preview_with_names(
     current: ClusterView, changed_view: ClusterView, found: Prediction, seen: AsOf, of: str, *, reason_data: bool = True
 ) -> Preview:
-    """Build the preview with names instead of ids. Without `reason_data`, reasons are only given as sentences.
+    """Convert a prediction into its API view, with names instead of ids. `reason_data` adds structured reasons.
 
-    Objects have the names that they would have after the change. Those that it would delete have their current names.
+    Objects have the names that they would have after the change. Deleted ones keep their current names.
     """
 
     def group(given: str) -> str:
@@ -221,9 +221,9 @@ def _preview_with_names(
 
 
 def _interruptions(current: ClusterView, changed_view: ClusterView, steps: Sequence[ForecastStep]) -> dict[int, int]:
-    """Estimate the downtime of each group that stops once and starts again. 0 means unknown.
+    """Estimate the downtime in ms (0 if unknown) of each group that stops once and starts again.
 
-    The keys are the indexes of the steps that show it: the step that moves the group, or else the one that starts it.
+    The result is keyed by the index in `steps` of the group's move, or else of its start.
     """
     steps_of: dict[str, list[int]] = {}
     for number, step in enumerate(steps):

@@ -14,7 +14,7 @@ from quorate.schema.objects import HeartbeatIntervalsView
 
 
 def view_heartbeat_intervals(view: ClusterView, cluster: ClusterSpec) -> tuple[HeartbeatIntervalsView, ...]:
-    """Return the heartbeat intervals in effect, from same subnet to cross-site."""
+    """Return the effective heartbeat timings for nodes in the same subnet, in different subnets and across sites."""
     settings, pairs = heartbeat_settings_of(cluster), pairs_by_distance(view)
     name = {node: known.record.name for node, known in view.nodes.items()}
     shown = []

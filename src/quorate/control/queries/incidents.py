@@ -1,4 +1,4 @@
-"""List the recorded incidents, and show one with its timeline (promise 5).
+"""List the recorded incidents (failures that moved groups), and show one with its timeline.
 
 `core.incidents` decides when an incident starts and ends.
 """
@@ -43,7 +43,6 @@ def list_incidents(context: ReadContext, part: PageRequest, group: str) -> Incid
 
 
 def _after(kept: list[Incident], last: str) -> list[Incident]:
-    """Return the incidents that are older than the incident `last`, which may have been deleted."""
     if not last:
         return kept
     try:
@@ -89,7 +88,6 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
 
 
 def _kept(view: ClusterView) -> list[Incident]:
-    """Return the recorded incidents, newest first."""
     return sorted(
         (known.record for known in view.incidents.values()), key=lambda one: incident_sort_key(one.id), reverse=True
     )

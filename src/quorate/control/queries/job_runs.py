@@ -1,4 +1,4 @@
-"""Show the runs of a Scheduled Job, which its owner records in the store."""
+"""Show the past runs of a Scheduled Job resource, as recorded in the store by its owner node."""
 
 from __future__ import annotations
 
@@ -34,7 +34,6 @@ async def list_job_runs(context: Context, name: str) -> JobRunList:
 
 
 def _runs_now(view: ClusterView, spec: ResourceSpec, run: JobRun) -> bool:
-    """Return True if the run has not finished, and the resource has stayed online on its node since it started."""
     status, assignment = resource_status(view, spec), view.assignments.get(spec.group)
     owner = node_name(view, assignment.record.owner) if assignment is not None else ""
     return not run.ended_s and owner == run.node and status.state == "online" and status.changed_at_s <= run.began_s

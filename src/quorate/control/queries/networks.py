@@ -1,7 +1,7 @@
 """Show the networks and network interfaces of the cluster (behaviours 05 §6 and §7).
 
-Each role and state is shown both by its name and by the number that WSFC uses. `core.network.network_state` determines
-the states.
+Each role and state is shown by name, and by the number that Windows Server failover clusters use.
+`core.network.network_state` determines the states.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, Ne
 
 
 def list_networks(context: Context) -> NetworkList:
-    """Return all networks, with the age of the data."""
+    """Return all cluster networks, and how fresh the cached data is."""
     return NetworkList(as_of=as_of(context), networks=view_networks(context.view))
 
 
@@ -36,7 +36,7 @@ def show_network(context: Context, name: str) -> NetworkView:
 
 
 def list_interfaces(context: Context) -> InterfaceList:
-    """Return all network interfaces, with the age of the data."""
+    """Return the network interfaces of all nodes, and how fresh the cached data is."""
     found = tuple(interface for network in view_networks(context.view) for interface in network.interfaces)
     return InterfaceList(as_of=as_of(context), interfaces=found)
 

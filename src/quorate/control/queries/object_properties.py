@@ -12,17 +12,16 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.schema.properties import ObjectProperties, PropertyView
 
 EffectiveValues = dict[str, tuple[PropertyValue, str]]
-"""The effective values that do not come from the object itself, each with its source."""
+"""Property values that an object inherits, as (value, source) by property name. The source is e.g. "cluster"."""
 
 
 def object_properties(
     kind: str, name: str, record: Value | None, other: EffectiveValues, shown: dict[str, PropertyValue]
 ) -> ObjectProperties:
-    """Return all properties of an object.
+    """Return all properties of a cluster object, each with its value, effective value and source.
 
-    `other` contains the effective values that do not come from the object's record. `shown` contains the values of
-    read-only properties. `shown` can also contain a better form of a value in the record, such as names instead of
-    numbers. Without a record, all properties have their defaults.
+    `other` holds the effective values that come from elsewhere, such as the resource type. `shown` holds read-only
+    values, and display forms that replace those in `record`. Without a record, all properties have their defaults.
     """
     defined = CLASSES[kind]
     made = []

@@ -87,7 +87,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
 
 
 def _state_since(view: ClusterView, node: int, state: NodeState) -> str:
-    """Return when the node entered this state, as text, or "" if no record says so."""
+    """Return the RFC 3339 time at which the node entered this state, or "" if it is not recorded."""
     member, join = view.authority.members.get(node), view.authority.joins.get(node)
     match state:
         case "up" | "down" | "in_quarantine":
@@ -213,7 +213,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
 
 
 def view_reasons(view: ClusterView, reasons: Iterable[Reason]) -> tuple[ReasonView, ...]:
-    """Return reasons as data, each with its sentence."""
+    """Convert the reasons for a placement decision into API views, each with its code and message."""
     return tuple(
         ReasonView(
             code=reason.code,

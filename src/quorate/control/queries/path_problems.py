@@ -23,19 +23,16 @@ from quorate.model.problems import Problem, error, warning
 
 
 def path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Problem]:
-    """Return the problems of the paths between the nodes that are up.
+    """Return the problems on the network paths between the nodes that are up, such as blocked heartbeats.
 
-    In a stale view, a node that was lost just before the quorum looks like one behind a closed port.
+    With `is_outdated` (a stale cache), blocked heartbeats are not reported, because a failed node would look the same.
     """
     blocked = [] if is_outdated else _blocked_heartbeat_problems(view)
     return [*blocked, *_large_packets(view), *_strict_filters(view), *duplicate_node_problems(view)]
 
 
 def joining_problem(view: ClusterView, node: int) -> Problem | None:
-    """Return why the coordinator does not admit a node that requests admission.
-
-    Return None if the node does not request admission, or is about to be admitted.
-    """
+    """Return the problem if blocked heartbeats keep the coordinator from admitting a joining node, else None."""
     coordinator = view.authority.coordinator
     if node not in view.authority.joins or coordinator is None:
         return None
@@ -52,10 +49,6 @@ def joining_problem(view: ClusterView, node: int) -> Problem | None:
 
 
 def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for every node that gets no heartbeats from other nodes, although they are up.
-
-    If no node gets any, return only one problem for the whole cluster.
-    """
     dead, up, reported = possibly_down(view), len(view.authority.up()), find_blocked_pairs(view)
     pairs = {pair for pair in reported & view.blocked_pairs if dead.isdisjoint(pair)}
     if up > 2 and len(pairs) == up * (up - 1):
@@ -77,7 +70,6 @@ def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
 
 
 def _large_packets(view: ClusterView) -> list[Problem]:
-    """Return a problem for every network on which heartbeats arrive but large packets do not."""
     up = view.authority.up()
     found = []
     for network_id, network in sorted(view.networks.items(), key=lambda item: item[1].record.name):
@@ -93,7 +85,7 @@ def _large_packets(view: ClusterView) -> list[Problem]:
 
 
 def _strict_filters(view: ClusterView) -> list[Problem]:
-    """Return one warning for all nodes that have several cluster networks, and a strict reverse path filter."""
+    """Warn about multihomed nodes with strict reverse path filtering (`rp_filter`)."""
     networks = [known.record for known in view.networks.values() if known.record.carries_heartbeats]
     strict = []
     for node, known in sorted(view.nodes.items()):
@@ -105,10 +97,6 @@ def _strict_filters(view: ClusterView) -> list[Problem]:
 
 
 def _between(view: ClusterView, pairs: set[NodePair], up: int) -> str:
-    """Return the names of the pairs of nodes.
-
-    If one node has the problem with all other nodes, name only this node.
-    """
     counts = {node: sum(node in pair for pair in pairs) for pair in pairs for node in pair}
     alone = sorted(node for node, count in counts.items() if count == up - 1) if up > 2 else []
     if len(alone) == 1 and len(pairs) == up - 1:

@@ -23,7 +23,7 @@ from quorate.schema.networks import NodePaths, PathMatrix, PathView, ReceivedHea
 
 
 def node_paths(context: Context) -> NodePaths:
-    """Return the paths over which this node receives heartbeats."""
+    """Return this node's heartbeat statistics for each peer and network."""
     nodes = context.view.nodes
     shown = tuple(_path(context.view, context.node, path) for path in context.paths() if path.node in nodes)
     return NodePaths(node=context.node, paths=shown)
@@ -36,7 +36,7 @@ def peers_up(context: Context) -> tuple[NodeSpec, ...]:
 
 
 def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
-    """Return the paths between all nodes that are up.
+    """Return the heartbeat connectivity between all nodes that are up, for each network.
 
     `reported` contains the responses of other nodes. The paths of nodes that did not respond come from the store.
     """
@@ -72,7 +72,6 @@ def _path(view: ClusterView, receiver: int, path: PathState) -> PathView:
 
 
 def _heartbeat_interval(view: ClusterView, one: int, other: int) -> tuple[Locality, HeartbeatTiming]:
-    """Return the distance between two nodes, and how often nodes at this distance send heartbeats."""
     specs = [view.nodes[node].record for node in (one, other) if node in view.nodes]
     locations = locations_of(specs, networks_without_heartbeats(view))
     distance: Locality = locality_of(locations[one], locations[other]) if len(locations) > 1 else "same_subnet"

@@ -37,7 +37,6 @@ from quorate.model.resources.workload import GroupSpec
 from quorate.schema.properties import ObjectProperties, PropertyList
 
 _DRAINS: Final[dict[Outcome, str]] = {"pending": "draining", "done": "completed", "failed": "failed"}
-"""The drain status of a node, for each outcome."""
 
 
 def bulk_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
@@ -56,8 +55,8 @@ def _full_name(view: ClusterView, kind: str, name: str) -> str:
 def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, list[ObjectProperties]]) -> PropertyList:
     """Return the properties of one object, of all objects of one kind, or of all objects.
 
-    If there is no object of this kind, return the properties that a new object would have, without a name. Raises
-    Refused if there is no object with this name. `bulk` is the result of `bulk_properties`.
+    If there is no object of this kind, return the defaults for a new one. Raises Refused for an unknown name. `bulk`
+    holds the precomputed properties of groups, resources and resource types.
     """
     kinds = (kind,) if kind else CLASSES
     view, name = context.view, _full_name(context.view, kind, name)
@@ -95,10 +94,7 @@ def _cluster(context: Context) -> list[ObjectProperties]:
 
 
 def _heartbeats(view: ClusterView, spec: ClusterSpec) -> EffectiveValues:
-    """Return the effective heartbeat settings for each distance that has no settings of its own (value 0).
-
-    The effective settings are those within a subnet. If these are 0, too, the profile decides.
-    """
+    """Return the inherited value of each heartbeat setting that is 0: the same-subnet one, or else the profile's."""
     made: EffectiveValues = {}
     heartbeat_intervals = {interval.distance: interval for interval in view_heartbeat_intervals(view, spec)}
     for distance, interval in heartbeat_intervals.items():

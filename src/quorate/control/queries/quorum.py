@@ -32,10 +32,10 @@ from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 
 QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
-"""The numbers that WSFC uses for the quorum models (QU-31)."""
+"""The number that Windows Server failover clusters use for each quorum model (QU-31)."""
 
 STALE_DATA_CODES: Final = STORE_OUTAGE_CODES | {"light_witness_waits"}
-"""The codes of problems which mean that all shown values may be stale."""
+"""The codes of problems that mean that this node's view of the cluster may be stale."""
 
 
 def show_quorum(context: Context) -> QuorumView:

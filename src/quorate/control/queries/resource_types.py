@@ -13,7 +13,7 @@ from quorate.schema.resource_types import TypeList, TypePropertyView, TypeView
 
 
 def version_problems(view: ClusterView, text: str = "") -> list[Problem]:
-    """Return a warning for each type whose name contains this text, and whose versions differ between nodes."""
+    """Return a warning for each resource type whose version differs between nodes. `text` filters by name."""
     return [
         warning("type_versions_differ", where=f"type.{name}", type=name, versions=versions)
         for name, versions in different_versions(view).items()

@@ -15,7 +15,10 @@ def view_settings(
     *,
     with_defaults: bool,
 ) -> tuple[SettingView, ...]:
-    """Return the properties that differ from their defaults, or all. `defaults` replaces some of the defaults."""
+    """Format an object's non-default properties for display, or all of them if `with_defaults` is set.
+
+    `defaults` overrides the default values in `definitions`.
+    """
     return tuple(
         SettingView(name=one.name, value=with_unit(one, value))
         for one in definitions

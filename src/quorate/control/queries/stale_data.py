@@ -16,7 +16,7 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 
 DEFAULT_REMEDY: Final = "start the other nodes, and see the log of this node"
 STALE_AFTER_S: Final = 3.0
-"""The seconds without a response from the store after which this counts as a problem.
+"""Seconds without a response from etcd after which the cache is reported as stale.
 
 An etcd leader election and the restart of a watch take much less time."""
 STORE_OUTAGE_CODES: Final = frozenset(
@@ -26,7 +26,7 @@ STORE_OUTAGE_CODES: Final = frozenset(
 
 
 def stale_data_problem(context: ReadContext) -> Problem | None:
-    """Return the problem that makes all responses of this node stale, or None if the store is reachable."""
+    """Return the etcd outage error if this node's cache is stale because of one, else None."""
     if context.cache_age_s() < STALE_AFTER_S or context.view.cluster is None:
         return None  # a node without data refuses queries, and the refusal includes this problem
     return next((problem for problem in context.store_problems() if problem.code in STORE_OUTAGE_CODES), None)
@@ -41,12 +41,11 @@ def store_outage_remedy(
     lost: Sequence[str] = (),
     runs: bool = True,
 ) -> str:
-    """Return the remedy that would let this node reach the store again.
+    """Return advice for the administrator on how to restore this node's access to etcd.
 
-    It depends on the voters whose heartbeats this node receives. `nodes` and `voters` are as this node last saw them.
-    Without `voters`, the nodes that have a vote are used. `lost` contains the addresses by which the other nodes know
-    this machine, if no active network interface has any of them. `runs` is False if this node's own etcd member is not
-    running.
+    It depends on the voters whose heartbeats this node receives. `nodes` and `voters` are as last cached; `voters`
+    defaults to the nodes that have a vote. `lost` holds this node's configured addresses if none is on an active
+    interface. `runs` is False if the local etcd member is not running.
     """
     named = {spec.node: spec.name for spec in nodes}
     voters = voters or frozenset(spec.node for spec in nodes if spec.votes)
@@ -90,7 +89,7 @@ def store_outage_remedy(
 
 
 def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> str:
-    """Return the sentences that follow `store_outage_remedy`: how to force quorum if that remedy is not possible."""
+    """Return instructions for forcing quorum, as the last resort if the etcd majority cannot be restored."""
     named = {spec.node: spec.name for spec in nodes} | {QUORUM_VOTER: "quorum"}
     without = "".join(f" --without {name}" for voter, name in named.items() if voter in forcing.without)
     absent = ", ".join(named[node] for node in sorted(forcing.absent))
@@ -110,10 +109,9 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
 def store_outage_problem(
     age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = DEFAULT_REMEDY
 ) -> Problem | None:
-    """Return the problem that the store has been unreachable for `age_s` seconds, or None if this time is short.
+    """Return an error if etcd has been unreachable for `age_s` >= `STALE_AFTER_S` seconds, else None.
 
-    `has_responded` is False if the store has not responded since this node started. Then even a short time is a
-    problem.
+    If etcd has not responded since this node started (`has_responded` is False), any `age_s` gives an error.
     """
     if has_responded and age_s < STALE_AFTER_S:
         return None

@@ -213,7 +213,6 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
 
 
 def _replica_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for blocked commits, for each unhealthy replica, and for changes that need a restart."""
     found = list[Problem]()
     for resource, known in view.replication.items():
         if (adoption := known.record.adoption) is not None and resource in view.resources:
@@ -249,10 +248,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
 
 
 def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:
-    """Return a problem that says why a node is not up.
-
-    Return nothing if the release of the node prevents its admission, because another function reports this problem.
-    """
+    """Explain why a node is not up. An incompatible release is omitted, because it is reported separately."""
     if blocked := joining_problem(view, node):
         return [blocked]
     if is_admission_refused(view, node, wall_s) or node in view.ending_nodes:
@@ -268,10 +264,7 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
 
 
 def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
-    """Return a problem for each node whose loss would leave groups offline.
-
-    A single-node cluster gets no such problem, because there it is obvious.
-    """
+    """Warn about each node whose loss would leave groups offline, except in a single-node cluster."""
     if len(view.nodes) < 2:
         return []
     found: list[Problem] = []
@@ -310,10 +303,7 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
 
 
 def _network_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning for each network that does not connect all nodes that are up.
-
-    Also return a warning if the nodes have only one network among themselves.
-    """
+    """Warn about networks that are down or partitioned, and if the nodes have only one heartbeat network."""
     networks = view_networks(view)
     blocked = {frozenset(node_name(view, node) for node in pair) for pair in find_blocked_pairs(view)}
     found = [
@@ -331,7 +321,6 @@ def _network_problems(view: ClusterView) -> list[Problem]:
 
 
 def _steps_to_second_network(view: ClusterView, networks: tuple[NetworkView, ...]) -> str:
-    """Return how the nodes can reach each other over a second network, for example over one that only clients use."""
     for network in networks:
         role = {"client": "both", "none": "cluster"}.get(network.role)
         if role is not None and network.state == "up" and len(network.interfaces) == len(view.nodes):
@@ -341,7 +330,6 @@ def _steps_to_second_network(view: ClusterView, networks: tuple[NetworkView, ...
 
 
 def _eviction_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:
-    """Return a warning for each thing that blocks the eviction of a node."""
     name, eviction = node_name(view, node), view.node_intent(node).eviction
     obstacle = vote_obstacle(view, node)
     if obstacle:

@@ -1,4 +1,4 @@
-"""Collect what the nodes of a running cluster know about themselves and their paths, for validation."""
+"""Build the report of `quorate validate` for a running cluster, from its nodes' facts and heartbeat statistics."""
 
 from __future__ import annotations
 
@@ -53,7 +53,6 @@ def joining_refusals(context: Context, machines: Mapping[str, EnrolmentRequest])
 
 
 def _measured_path(path: PathView) -> MeasuredPath:
-    """Return a path as the heartbeats have measured it."""
     return MeasuredPath(
         sender=path.sender,
         receiver=path.hearer,

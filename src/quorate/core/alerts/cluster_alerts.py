@@ -20,7 +20,7 @@ from quorate.model.problems import Problem, Severity
 HOLD_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
 """Seconds that a problem must last before it becomes an alert. Most warnings clear by themselves."""
 START_HOLD_S: Final = 30.0
-"""The hold time for a group that is not online yet, so that an ordinary start or move raises no alert."""
+"""The alert delay for a group that is not online yet, so that an ordinary start or move raises no alert."""
 RESOLVE_AFTER_S: Final = 10.0
 """Seconds that a problem must be absent before its alert is resolved."""
 MAX_INCIDENT_AGE_S: Final = 3600.0
@@ -60,11 +60,11 @@ class AlertTracker(MutableState):
             if known.record.lasts and not known.record.ended_s
         }
         current = {(one.code, one.where): one for one in problems}
-        # If the clock was set back, the hold times restart.
+        # If the system clock was set back, the alert delays restart.
         self._since = {condition: min(self._since.get(condition, now_s), now_s) for condition in current}
         new = {condition: problem for condition, problem in current.items() if condition not in open_alerts}
         incidents = list(_new_incidents(view, now_s))
-        losses = _node_losses(view, incidents)  # a failure that moved groups has no hold time
+        losses = _node_losses(view, incidents)  # a failure that moved groups alerts without delay
         made = [
             alert_of(problem, new_id(), self._since[condition])
             for condition, problem in new.items()
@@ -82,7 +82,6 @@ class AlertTracker(MutableState):
     def _with_consequences(
         self, alert: Alert, new: Mapping[Condition, Problem], losses: Mapping[Condition, Alert]
     ) -> Alert:
-        """Return the alert about a node that is down, with its incident and the warnings that began with it."""
         found = {
             condition: problem.what
             for condition, problem in new.items()
@@ -138,7 +137,6 @@ def _new_incidents(view: ClusterView, now_s: float) -> Iterator[Alert]:
 
 
 def _belongs_to_drill(view: ClusterView, incident: Incident) -> bool:
-    """Return True if a drill caused the incident."""
     drills = (known.record for known in view.drills.values() if known.record.node in incident.nodes)
     return any(
         drill.began_s and drill.began_s - MAX_CLOCK_SKEW_S <= incident.began_s <= (drill.ended_s or incident.began_s)
@@ -179,9 +177,9 @@ def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) 
 
 
 def covering_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
-    """Yield the alerts whose notifications already cover `alert`.
+    """Yield the other alerts that include `alert` as a consequence, and so suppress its notification.
 
-    A problem that outlasts its cause is not covered, and needs its own notification.
+    A problem that outlasts its cause is no longer suppressed.
     """
     for other in (known.record for known in view.alerts.values()):
         is_older = alert.lasts and 0 < alert.ended_s < other.began_s

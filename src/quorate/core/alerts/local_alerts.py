@@ -1,4 +1,4 @@
-"""Decide when a node sends an alert by itself, because the cluster cannot record one (decision 0275)."""
+"""Decide when a node sends an alert directly, because the cluster cannot record one (decision 0275)."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ from quorate.model.problems import Problem, warning
 from quorate.model.text.formatting import join_names
 
 HOLD_S: Final = 30.0
-"""How long the problem must last. An election or a short network outage is over by then."""
+"""Seconds that an outage must last before a node alerts. An election or a short network outage is over by then."""
 START_HOLD_S: Final = 120.0
 """How long a node sends no alert after its sentinel has started, because the other nodes may still be booting."""
 MAX_SENDERS: Final = 2
-"""How many of the nodes that hear each other send the alert, besides the coordinator."""
+"""How many nodes of one network partition send the alert, besides the coordinator."""
 MAX_NAMES: Final = 8
 
 
 class LocalAlerts(Value, frozen=True, kw_only=True):
-    """The state of a node's own alerts, which survives a restart of its daemon."""
+    """The alerts that a node sends directly while the cluster cannot record any. Survives a daemon restart."""
 
     trouble_since_s: float | None = None
     healthy_since_s: float | None = None
-    """Both are in seconds since boot. The second is only set while an alert is open."""
+    """When the outage began and when it ended, in seconds since boot. The end is only set while an alert is open."""
     alerts: tuple[Alert, ...] = ()
-    """The oldest first. Only the last one can be open."""
+    """The node's alerts, oldest first. Only the last one can be open."""
 
     @property
     def is_open(self) -> bool:
@@ -39,10 +39,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
     def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
-        """Return the next state while the problem lasts.
-
-        `new_alert` gets its age in seconds, and returns a new alert.
-        """
+        """Return the next alert state during an outage. `new_alert` builds an alert from its duration in seconds."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= HOLD_S
         return LocalAlerts(
@@ -50,7 +47,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         )
 
     def on_healthy(self, now_s: float, wall_s: float) -> LocalAlerts:
-        """Return the next state while there is no problem."""
+        """Return the next alert state while the cluster is healthy. An open alert is resolved after a delay."""
         if not self.is_open:
             return LocalAlerts(alerts=self.alerts)
         since_s = now_s if self.healthy_since_s is None else min(self.healthy_since_s, now_s)
@@ -59,7 +56,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         return LocalAlerts(alerts=(*self.alerts[:-1], replace(self.alerts[-1], ended_s=wall_s - (now_s - since_s))))
 
     def next_message(self, receiver: AlertReceiver, wall_s: float, *, may_send: bool) -> tuple[Alert, Phase] | None:
-        """Return the notification that is due for the receiver, or None. It gets "ended" only after "began"."""
+        """Return the next notification that is due for the receiver, or None. "ended" is only sent after "began"."""
         for alert in self.alerts if _wants(receiver) else ():
             delivery = alert.deliveries.get(receiver.name.casefold(), Delivery())
             if alert.ended_s and _awaits_end(delivery) and is_due(delivery, "ended", wall_s):
@@ -74,7 +71,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         return None
 
     def pruned(self, receivers: Iterable[AlertReceiver]) -> LocalAlerts:
-        """Return the state without the resolved alerts of which no receiver must be notified any more."""
+        """Return a copy without the resolved alerts that have no pending notifications."""
         names = {one.name.casefold() for one in receivers if _wants(one)}
         kept = (
             alert
@@ -85,7 +82,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
 
 
 def _wants(receiver: AlertReceiver) -> bool:
-    return passes_filters(receiver, CANNOT_REPORT, "error")  # `since_s` does not count: the clock can be wrong
+    return passes_filters(receiver, CANNOT_REPORT, "error")  # ignore `since_s`: the clock can be wrong
 
 
 def _awaits_end(delivery: Delivery) -> bool:
@@ -93,18 +90,18 @@ def _awaits_end(delivery: Delivery) -> bool:
 
 
 def is_sender(node: int, heard: Iterable[Heard], stalled_daemons: Collection[int]) -> bool:
-    """Return False if enough nodes with lower numbers can send the alert."""
+    """Return True if this node should send the alert: too few reachable nodes with lower numbers can send it."""
     lower = {one.peer.node for one in heard if one.peer.node < node and not one.silent}
     return len(lower.difference(stalled_daemons)) < MAX_SENDERS
 
 
 def has_coordinator(report: Report | None) -> bool:
-    """Return True if this node acts as coordinator, or hears a node that does."""
+    """Return True if this node is the acting coordinator, or receives heartbeats from it."""
     return report is not None and (report.acting or any(one.acting and not one.silent for one in report.heard))
 
 
 def describe_local_state(view: ClusterView, others: Collection[NodeSpec], report: Report, now_s: float) -> list[str]:
-    """Describe what a node knows for certain: which of the `others` it hears, and whether its groups may run."""
+    """Describe, for an alert's text, which other nodes this node can reach and whether it still has its lease."""
     heard = {one.peer.node for one in report.heard if not one.silent}
     silent = sorted(spec.name for spec in others if spec.node not in heard)
     found = list[str]()
@@ -124,7 +121,7 @@ def _some(names: Sequence[str]) -> str:
 
 
 def receiver_filter_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning if there are receivers, but none of them would learn of a failure or a loss of quorum."""
+    """Return a warning if alert receivers exist, but their filters exclude failures and the loss of quorum."""
     receivers = [known.record for _, known in sorted(view.alert_receivers.items())]
     if receivers and all(one.alive_every_s for one in receivers):
         return [warning("alerts_only_heartbeats", where="cluster")]

@@ -1,11 +1,11 @@
-"""Admit nodes to the cluster (design §4 rule 11).
+"""Admit joining nodes to the cluster (design §4 rule 11).
 
-The coordinator asks a candidate to acknowledge its heartbeats. Once the candidate responds, it is *counted*: the
-coordinator needs its acknowledgements to keep authority without the store (rule 4). The admission is written only after
-the sentinel has confirmed this, and the candidate stays counted until the outcome is known. Otherwise an admitted node
-could take over the role while the coordinator still renews leases on the acknowledgements of the other nodes.
+The coordinator asks a candidate to acknowledge its heartbeats. Once it responds, the candidate is *counted*: the
+coordinator needs its acknowledgements to keep authority without etcd (rule 4). The admission is written only after the
+sentinel has confirmed this, and the candidate stays counted until the outcome is known. Otherwise an admitted node
+could become coordinator while the old one still renews leases on the other nodes' acknowledgements.
 
-Tokens, names and versions are not checked here, but where the join request is written.
+Tokens, names and versions are validated where the join request is written.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ class Candidate(MutableState):
 
     peer: Peer
     order_serial: int = 0
-    """Serial of the daemon's first order that counts the candidate; 0 while the candidate is not counted."""
+    """Serial number of the first order to the sentinel that requires this candidate's acks; 0 if none."""
     counting: bool = False
-    """True if the candidate acknowledges our heartbeats, so that the next order to the sentinel counts it."""
+    """True if the candidate acknowledges our heartbeats, so the sentinel should start to require its acks."""
     unsettled: Unsettled | None = None
 
 
 class Admissions:
-    """Admits nodes step by step, while this node is the coordinator."""
+    """State machine that admits joining nodes while this node is the coordinator."""
 
     def __init__(self) -> None:
         self.candidates: dict[Peer, Candidate] = {}
@@ -50,18 +50,18 @@ class Admissions:
         return tuple(c.unsettled for c in self.candidates.values() if c.unsettled is not None)
 
     def adopt(self, unsettled: Unsettled) -> None:
-        """Take over an admission with an unknown outcome, which the sentinel kept when the previous daemon exited."""
+        """Resume an admission transaction that was still in flight when the previous daemon process exited."""
         self.candidates.setdefault(unsettled.peer, Candidate(unsettled.peer, unsettled=unsettled))
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record `serial` as the first order that counts the new candidates."""
+        """Record the serial number of the first order to the sentinel that requires new candidates' acks."""
         for candidate in self.candidates.values():
             if candidate.counting and candidate.order_serial == 0:
                 candidate.order_serial = serial
                 context.schedule(context.now)
 
     def step(self, context: StepContext) -> None:
-        """Advance every admission by one step, from the join requests in the view."""
+        """Advance the admission of every node that has a pending join request."""
         view = context.view
         wanted = {
             Peer(node, known.record.incarnation): known
@@ -83,9 +83,10 @@ class Admissions:
                 del self.candidates[peer]
 
     def _may_be_admitted(self, node: int) -> bool:
-        """Return True if an admission of `node` was sent and may still commit.
+        """Return True if an admission transaction for `node` may still commit.
 
-        Such an admission continues even if the node has been barred since, because the node may yet become up (rule 8).
+        The admission then continues even if the node has since been barred, because it may yet become a member (rule
+        8).
         """
         return any(peer.node == node and c.unsettled is not None for peer, c in self.candidates.items())
 
@@ -139,7 +140,7 @@ class Admissions:
 
     @staticmethod
     def _withdraw(candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
-        """Delete the join request that guards an unsettled admission, so that it cannot commit late (rule 8)."""
+        """Delete the join request that guards an in-doubt admission transaction, so that it cannot commit late."""
         node = candidate.peer.node
         if purposes.Admit(node) not in context.busy and context.commit(
             purposes.WithdrawAdmission(node), (Unchanged(keys.join(node), known.revision),), (Delete(keys.join(node)),)

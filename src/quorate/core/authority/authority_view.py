@@ -1,9 +1,8 @@
-"""Cache the records that determine authority, as one daemon knows them (design §4 rule 9).
+"""Cache the coordinator record, member records, join requests and etcd voters (design §4 rule 9).
 
-The view holds the coordinator record, the member records, the join requests and the voters. Each record has the store
-revision that wrote it. The view accepts a change only if it is newer than the known revision of that key, so a late
-response cannot bring back an older state. The response to a read or a transaction can show single keys before the watch
-does. The view is complete up to `position`, which only the watch or a full read advances.
+The cache accepts a change only if its revision is newer than the cached one for that key, so a late response cannot
+restore an older state. A read or a transaction can update single keys before the watch does. The cache is complete up
+to `position`, which only the watch or a full read advances.
 """
 
 from __future__ import annotations
@@ -33,8 +32,7 @@ class AuthorityView:
     def __init__(self, voters: frozenset[int]) -> None:
         self.voters = voters
         self.pending_voters: frozenset[int] = frozenset()
-        """Nodes whose vote is being changed, so that they may or may not be voters. Every proof must hold in both
-        cases."""
+        """Nodes whose etcd vote is being added or removed. Quorum calculations must hold either way."""
         self.has_light_witness = False
         """True if a light witness is configured: then any voter alone can become a majority (decision 0035)."""
         self.position = Position(0, 0)
@@ -42,12 +40,11 @@ class AuthorityView:
         self.members: dict[int, Versioned[MemberRecord]] = {}
         self.joins: dict[int, Versioned[JoinRequest]] = {}
         self.paths: dict[int, Versioned[PathsStatus]] = {}
-        """For each node: which peers it hears on which network, as it last wrote to the store."""
+        """Each node's stored report of the peers from which it receives heartbeats, by network."""
         self.listed: dict[int, int] = {}
         """The cluster's nodes, each with the revision of its spec. Evicted nodes are not listed."""
         self.barred: frozenset[int] = frozenset()
-        """Nodes that may not be admitted now: being evicted, in quarantine, or of another version. The coordinator's
-        daemon sets `barred` and `expulsions_left`."""
+        """Nodes that may not join now (being evicted, quarantined, or of another version); set by the daemon."""
         self.expulsions_left: int | None = None
         """How many nodes the cluster may still declare down without an operator; None if there is no limit."""
         self.stopping: frozenset[int] = frozenset()
@@ -56,7 +53,7 @@ class AuthorityView:
         self._revisions: dict[str, int] = {}
 
     def copy(self) -> AuthorityView:
-        """Return a copy that changes independently of this view."""
+        """Return a shallow copy of the cache, with separate dictionaries."""
         made = AuthorityView(self.voters)
         for name, content in vars(self).items():
             setattr(made, name, dict(content) if isinstance(content, dict) else content)
@@ -119,7 +116,7 @@ class AuthorityView:
 
     @property
     def epoch(self) -> int:
-        """The newest epoch that this daemon knows."""
+        """The newest coordinator epoch in the cache; 0 if there is no coordinator record."""
         return self.coordinator.record.epoch if self.coordinator else 0
 
     def changed_since(self, key: str, revision: int) -> bool:
@@ -142,10 +139,9 @@ class AuthorityView:
         return () if revision is None else (Unchanged(f"{keys.SPEC_NODE}{node}", revision),)
 
     def recorded_proof(self, node: int, proof: Proof) -> Proof:
-        """Return the proof to store in the member record.
+        """Return the evidence that `node` has stopped, in the form to write to its member record.
 
-        For a node that is stopping cleanly, `ended` becomes `released`: its exit is no failure, whichever node records
-        it.
+        During a clean shutdown, `ended` becomes `released`, so that the exit is not recorded as a failure.
         """
         return "released" if proof == "ended" and node in self.stopping else proof
 
@@ -154,10 +150,7 @@ class AuthorityView:
         return {node: known for node, known in self.members.items() if known.record.state == "up"}
 
     def hears(self, node: int) -> frozenset[int] | None:
-        """Return the nodes that `node` hears on any network, as it wrote in its current incarnation.
-
-        Return None if `node` has written nothing in this incarnation.
-        """
+        """Return the peers from which `node` receives heartbeats; None if it has not reported since it joined."""
         known, member = self.paths.get(node), self.members.get(node)
         if known is None or member is None or known.record.incarnation != member.record.incarnation:
             return None
@@ -188,7 +181,7 @@ class AuthorityView:
 
 
 def _is_authority_key(key: str) -> bool:
-    """Return True for the few keys that this view tracks. Their revisions are remembered even after a deletion."""
+    """Return True for the keys that `AuthorityView` caches. Their revisions are retained after a deletion."""
     if key.startswith(keys.STATUS):
         return key.endswith(keys.PATHS) and key.count("/") == 2
     return key.startswith((keys.COORDINATOR, keys.MEMBER, keys.JOIN, keys.SPEC_NODE))

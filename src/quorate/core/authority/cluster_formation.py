@@ -1,11 +1,10 @@
-"""Form the cluster: a starting node that hears no coordinator becomes coordinator (design §4 rule 13).
+"""Form the cluster: a starting node that finds no live coordinator takes the role (design §4 rule 13).
 
-The starting node suspects the recorded coordinator and waits for its lease to expire, as a node that is up would. But
-the starting node has not been admitted, so the coordinator may keep its authority without this node's acknowledgements.
-Therefore `_forming_condition` adds conditions, and every member record behind the decision guards the forming
-transaction.
+The node suspects the recorded coordinator and waits for its lease to expire, as a member would. But the coordinator may
+keep its authority without the acknowledgements of a non-member. So `_forming_condition` adds conditions, and the
+transaction is guarded by every member record that the decision depends on.
 
-While a node tries to form the cluster, it also asks to be admitted. It stops trying when it hears a coordinator.
+Meanwhile the node also requests admission. It stops trying when a coordinator's heartbeat arrives.
 """
 
 from __future__ import annotations
@@ -32,43 +31,39 @@ from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged
 
 
 class Formation:
-    """Tries to form the cluster, step by step, while this node starts."""
+    """State machine by which a starting node becomes coordinator if no live coordinator exists."""
 
     def __init__(self, now: float) -> None:
         self.quiet_since = now
         self._suspected: Peer | None = None
-        """The recorded coordinator that this node suspects.
-
-        If another node becomes the recorded coordinator, the suspicion and the wait begin again.
-        """
+        """The previous coordinator, which this node suspects to be down. If it changes, the lease wait restarts."""
         self._written_revision = 0
         """Revision of the coordinator's member record with the suspicion that began the wait; 0 without a suspicion."""
         self._adopting = 0
         self._wait_began_at = 0.0
         self._backoff_until = 0.0
-        """Until when this node does not suspect the recorded coordinator again, which has just cleared a suspicion."""
+        """End of the backoff after the previous coordinator proved to be alive by clearing a suspicion."""
         self._count = 0
         self._replaced: set[Peer] = set()
         self.replaced_nodes: frozenset[int] = frozenset()
-        """The nodes found by `_hears_replaced_cluster`, for which this node waits."""
+        """Nodes that a forced quorum excluded but that still run. Cluster formation waits for them to stop."""
         self._noted_waiting = False
         self.withholds_acks = False
-        """True if this node acknowledges no peer, because it wants to form the cluster. Its acknowledgements could
-        otherwise extend the previous coordinator's authority beyond the wait (rules 5 and 13)."""
+        """True if this node acknowledges no heartbeats, so that it cannot extend the old coordinator's lease."""
         self.order_serial = 0
-        """Serial of the daemon's first order that forbids all acknowledgements. This node writes no suspicion and no
-        forming transaction before the sentinel has confirmed that order."""
+        """Serial number of the first order that tells the sentinel to stop acknowledging heartbeats. Formation
+        writes nothing to etcd until the sentinel has confirmed it."""
         self.unsettled: Unsettled | None = None
-        """A forming transaction that may still commit. Until its outcome is known, this node acknowledges no peer: a
-        late commit would replace a coordinator whose authority it had just extended (rule 8)."""
+        """A cluster formation transaction that may still commit. Meanwhile this node acknowledges no heartbeats: a
+        late commit would replace a coordinator whose lease it had just extended (rule 8)."""
 
     def reset(self, now: float) -> None:
-        """Restart the attempt to form the cluster, for example because this node heard a coordinator."""
+        """Restart the attempt to form the cluster, for example after a heartbeat from a coordinator."""
         self.quiet_since, self._written_revision, self._wait_began_at = now, 0, 0.0
         self.withholds_acks, self.order_serial = False, 0
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record `serial` as the first order that forbids all acknowledgements."""
+        """Record the serial number of the first order that tells the sentinel to stop acknowledging peers."""
         if self.withholds_acks and self.order_serial == 0:
             self.order_serial = serial
             context.schedule(context.now)
@@ -126,9 +121,9 @@ class Formation:
         self._suspect_and_wait(context, old, boot_id)
 
     def _hears_replaced_cluster(self, context: StepContext) -> bool:
-        """Return True while a node that was confirmed as off for a forced quorum may still run resources.
+        """Return True while a node that a forced quorum declared powered off may still run resources.
 
-        Such a node can come back first. It stops its resources when it hears this node, which takes a while.
+        Such a node stops its resources when it receives this node's heartbeats, which takes a while.
         """
         heard = context.report.heard
         self._replaced |= {one.peer for one in on_older_timeline(context.view.epoch, heard) if one.up}
@@ -137,10 +132,10 @@ class Formation:
         return bool(self.replaced_nodes)
 
     def _settle(self, context: StepContext) -> None:
-        """Cancel a forming transaction with an unknown outcome, by rewriting the record that guards it (rule 8).
+        """Cancel an in-doubt cluster formation transaction by rewriting the record that guards it (rule 8).
 
-        The content stays the same, because a new revision is enough. Removing the suspicion would look as if the
-        suspected node were alive and had cleared it, and every starting node would then back off.
+        Only the revision changes. Removing the suspicion would suggest that the suspected node is alive and has cleared
+        it, and every starting node would back off.
         """
         unsettled = self.unsettled
         if unsettled is None or purposes.Form() in context.busy:
@@ -195,7 +190,6 @@ class Formation:
         self._commit(context, old, "lease_over", boot_id, self._forming_condition(context, old))
 
     def _suspect(self, context: StepContext, old: Versioned[MemberRecord]) -> None:
-        """Record that this node suspects the coordinator, or adopt the suspicion that is already recorded."""
         coordinator = context.view.coordinator
         if coordinator is None:
             return

@@ -29,7 +29,7 @@ class MembershipTasks(MutableState):
 def compose(
     context: StepContext, duties: MembershipTasks, *, serial: int, up: bool, leads: bool, leaving: bool
 ) -> Order:
-    """Return the complete order for the sentinel.
+    """Build the order (the complete desired state) that the daemon sends to its sentinel process.
 
     `up` says whether this node is recorded as up, and `leads` whether it is the coordinator.
     """
@@ -79,7 +79,7 @@ def compose(
 
 
 def _may_rest(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...]:
-    """Return the peers that may get fewer heartbeats, because no connection between etcd members leads to them."""
+    """Return the peers that may get fewer heartbeats, because no etcd peer traffic goes to them."""
     voters = context.view.voters | context.view.pending_voters
     if QUORUM_VOTER in voters:  # any node may have to run this etcd member
         return ()

@@ -1,7 +1,7 @@
-"""Resolve a partial partition, in which only some nodes cannot hear each other (design §4, after rule 14).
+"""Resolve a partial partition, in which only some pairs of nodes lose heartbeats (design §4).
 
-If such nodes all reach the store, suspicions would be written and cleared without end. The decision is a pure function
-of a matrix that says which node hears which.
+If all nodes still reach etcd, suspicions would be written and cleared forever. The decision is a pure function of the
+connectivity matrix.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from quorate.model.base import LocalValue
 
 
 class Resign(LocalValue):
-    """Remedy: the coordinator hands its role to a better connected node."""
+    """Remedy for a partial partition: the coordinator hands its role to a better connected node."""
 
     to: int
 
 
 class Expel(LocalValue):
-    """Remedy: the nodes outside the largest fully connected set must stop their resources and leave."""
+    """Remedy for a partial partition: the nodes outside the largest fully connected set must leave."""
 
     nodes: tuple[int, ...]
 
@@ -27,7 +27,7 @@ Remedy = Resign | Expel
 
 
 def mutual_pairs(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
-    """Return each node's heartbeat peers. Two nodes are peers if at least one of them says so."""
+    """Return a symmetric map of each node's heartbeat peers. A link counts if either end reports it."""
     complete: dict[int, set[int]] = {node: set(row) for node, row in rows.items()}
     for node, row in rows.items():
         for other in row:
@@ -36,7 +36,7 @@ def mutual_pairs(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]
 
 
 def largest_connected(nodes: frozenset[int], pairs: Mapping[int, frozenset[int]], coordinator: int) -> frozenset[int]:
-    """Return the largest set of nodes that all hear each other (a maximum clique).
+    """Return the largest fully connected set of nodes (a maximum clique).
 
     Ties go to the set with the coordinator, then to the set with the lowest ids. Partitions that share no node are
     searched separately: one search through 14 of them took 3 s, and each further one would double the time.
@@ -76,22 +76,20 @@ def _largest_in_part(nodes: set[int], pairs: Mapping[int, frozenset[int]], coord
 def choose_remedy(
     coordinator: int, up: frozenset[int], rows: Mapping[int, frozenset[int]], written: Mapping[int, frozenset[int]]
 ) -> Remedy | None:
-    """Decide what the coordinator does if it and some nodes that are up do not hear each other.
+    """Choose the coordinator's remedy for a partial partition; None if none is needed or would help.
 
-    `rows[n]` are the nodes that n hears and that hear n, according to n's heartbeats. A node that the coordinator does
-    not hear has no entry in `rows`. `written[n]` are the nodes that n hears, as n wrote to the store. Return None if
-    the coordinator hears all nodes, or if no remedy would improve connectivity.
+    `rows[n]` are the nodes with which n exchanges heartbeats, according to n's heartbeats; nodes that the coordinator
+    cannot reach have no entry. `written[n]` are the nodes from which n receives heartbeats, according to etcd.
 
-    A node may exchange heartbeats with no node on the coordinator's side and still reach the store. Its heartbeat port
-    is then blocked, because a partition would separate it from the store, too. Such a node renews its lease through the
-    store, and is not ordered to leave.
+    A node that reaches etcd but exchanges no heartbeats with the coordinator's side has a blocked heartbeat port,
+    because a partition would cut it off from etcd too. It renews its lease through etcd, and is not expelled.
     """
     pairs = mutual_pairs({**rows, **_written_pairs(up - rows.keys(), written)})
     up = frozenset(node for node in up if node == coordinator or pairs.get(node, frozenset()) & up)
     not_heard = up - rows.keys()
     if 2 * len(not_heard) > len(up) - 1:
         return _remedy_if_most_are_silent(coordinator, up, len(rows.keys() & up) - 1, written)
-    # Most nodes are heard, so the silent nodes are the ones that are cut off.
+    # Most nodes are reachable, so it is the unreachable ones that are cut off.
     up &= _connected(coordinator, pairs)
     others = {node: up - {node} for node in up}
     if others[coordinator] <= pairs.get(coordinator, frozenset()):
@@ -106,7 +104,6 @@ def choose_remedy(
 
 
 def _connected(coordinator: int, pairs: Mapping[int, frozenset[int]]) -> frozenset[int]:
-    """Return the coordinator and all nodes that heartbeats connect with it, directly or through other nodes."""
     found, new = {coordinator}, {coordinator}
     while new:
         new = {other for node in new for other in pairs.get(node, frozenset())} - found
@@ -115,10 +112,7 @@ def _connected(coordinator: int, pairs: Mapping[int, frozenset[int]]) -> frozens
 
 
 def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
-    """Return the connections among the nodes that the coordinator does not hear.
-
-    Two nodes are connected if each hears the other. A node that has not written whom it hears counts as hearing all.
-    """
+    """Return the two-way links among unreachable nodes. A node without a report counts as receiving from all."""
     hears = {node: written.get(node, not_heard) & not_heard - {node} for node in not_heard}
     return {node: frozenset(other for other in row if node in hears[other]) for node, row in hears.items()}
 

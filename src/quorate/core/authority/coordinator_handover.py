@@ -16,10 +16,10 @@ from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Unchanged
 
 PARTITION_AFTER_SUSPICIONS = 2
-"""A path counts as partitioned after it has worked in only one direction for this many suspicion times.
+"""How long a one-way heartbeat path must last to count as a partition, in suspicion timeouts.
 
-The same holds if a node cleared a suspicion and stays silent for this long. A shorter time is not enough: in
-simulation seed 92 the coordinator itself stalled briefly, and then ordered all other nodes to leave."""
+The same applies to a node that cleared a suspicion but stays unreachable. A shorter time is not enough: in
+simulation seed 92 the coordinator itself stalled briefly, and then expelled all other nodes."""
 
 
 class Handover:
@@ -27,21 +27,19 @@ class Handover:
 
     def __init__(self) -> None:
         self.resigned_epoch = 0
-        """The epoch in which this node resigns as coordinator by its own decision; 0 if it keeps the role."""
+        """The epoch in which this node voluntarily resigns as coordinator; 0 if it keeps the role."""
         self._successor = 0
-        """The node to which this node hands the coordinator role."""
         self._asymmetric_since: dict[int, float] = {}
         self._noticed: dict[int, float] = {}
         self._paths: dict[int, int] = {}
-        """For each node that this node hears: the number of peers with which it exchanges heartbeats."""
+        """For each reachable node: the number of peers with which it exchanges heartbeats."""
         self._healing_until = 0.0
 
     def resolve_partitions(self, context: StepContext, cut_off: frozenset[Peer]) -> tuple[int, ...]:
-        """Resolve a partition that separates only some pairs of nodes (design §4, after rule 14).
+        """Resolve a partial network partition, and return the nodes that must be expelled (design §4).
 
-        Otherwise suspicions would be written and cleared without end. Resign in favor of a better connected node, or
-        return the nodes that must be ordered to leave. `cut_off` are the peers that cleared a suspicion through the
-        store and then stayed silent for a long time.
+        The coordinator may instead resign in favor of a better connected node. `cut_off` are the peers that cleared a
+        suspicion through etcd and then sent no heartbeats for a long time.
         """
         heard, node = context.report.heard, context.node
         up = frozenset(context.view.up())
@@ -80,7 +78,6 @@ class Handover:
         return True
 
     def _remedy(self, context: StepContext, up: frozenset[int]) -> Remedy | None:
-        """Choose the remedy for a partition, from the heartbeats and stored records of the nodes that are up."""
         heard, node = context.report.heard, context.node
         rows = {h.peer.node: frozenset(h.mutual) for h in heard if h.peer.node in up and not h.silent}
         rows[node] = frozenset(h.peer.node for h in heard if not h.silent and node in h.heard)
@@ -125,7 +122,7 @@ class Handover:
             context.log_rule(12, "hand the role over", node)
 
     def _rank(self, context: StepContext, released: CoordinatorRecord) -> int:
-        """Return how many other nodes should try to take over the coordinator role before this node does."""
+        """Return the number of nodes that may try to become coordinator before this one."""
         up = context.view.up()
         # This node released the role and its daemon is back. If it resigned because of a partition, the others go
         # first.

@@ -1,13 +1,12 @@
-"""Suspect silent nodes, and declare them down when nothing can run on them (design §4 rules 5 to 8 and 10).
+"""Suspect unreachable nodes, and declare them down once nothing can run on them (design §4).
 
-The sequence is: stop acknowledging the peer, record the suspicion, wait for the peer's lease to expire, declare it
-down. The first two steps close both ways to renew a lease, so that the wait has a known end.
+The sequence is: stop acknowledging the peer, record the suspicion, wait for the peer's lease to expire, declare it down
+(rules 5 to 8 and 10). The first two steps close both ways to renew a lease, so the wait is bounded.
 
-There is one `Suspicion` for each suspected incarnation. Each step derives the stage again from the view and the
-sentinel's report. So a lost message or response delays the next stage, but never causes a wrong one.
+There is one `Suspicion` for each suspected incarnation. Its stage is always derived anew from the cache and the
+sentinel's report, so a lost message or response delays the next stage, but never causes a wrong one.
 
-`membership` decides whom to suspect: peers that are silent, that confirmed their end, or that are ordered to leave.
-`unacknowledged` returns the peers that the sentinel must not acknowledge.
+`membership` decides whom to suspect: peers that are unreachable, have confirmed that they stopped, or are expelled.
 """
 
 from __future__ import annotations
@@ -30,20 +29,19 @@ from quorate.model.cluster.membership import MemberRecord, Proof, SuspicionRecor
 from quorate.model.records import CommitResult, Guard, Put, Unchanged
 
 BACKOFF_AFTER_CLEARING_WAITS = 1.0
-"""How long a silent peer is not suspected again after it cleared a suspicion, in declaration waits (rule 7).
+"""Backoff before a peer that cleared a suspicion is suspected again, in multiples of the lease wait.
 
-During this time, `connectivity` decides what to do about the peer. Afterwards it is suspected again, because it may
-have died. It may even have been dead when it seemed to clear the suspicion, because the write committed late
-(simulation seed 376). So the time is no longer than `connectivity` needs."""
+Meanwhile `connectivity` decides what to do about the peer. The backoff is no longer than that needs, because the
+peer may have died, even before its clearing write committed (rule 7; simulation seed 376)."""
 
 FIRST_CANDIDATES = 2
-"""The number of nodes that act immediately against a silent coordinator. One would do, but it may be faulty too."""
+"""How many nodes start a takeover immediately when the coordinator fails. Two, in case one is faulty."""
 
 
 def stagger_delay_s(context: StepContext, coordinator: int) -> float:
-    """Return how long this node leaves the writes about a silent coordinator to other nodes (decision 0269).
+    """Return this node's delay before it records a suspicion of the coordinator in etcd (decision 0269).
 
-    Only one of these writes can succeed, and each adds load when the store can least afford it.
+    The nodes' writes are staggered: only one can succeed, and each adds load when etcd can least afford it.
     """
     heard = {one.peer.node for one in context.report.heard if one.up and not one.silent} - {coordinator}
     if (paces := context.paces) is not None:  # nodes at other sites may notice the silence later
@@ -53,23 +51,23 @@ def stagger_delay_s(context: StepContext, coordinator: int) -> float:
 
 
 class Suspicion(MutableState):
-    """Tracks one suspected peer, from the first silence until the peer is declared down."""
+    """State of one peer that is suspected to be down, from its first missed heartbeats until it is declared down."""
 
     peer: Peer
     must_leave: bool = False
     """True if the peer must leave the cluster even if it is alive."""
     silent_since: float | None = None
-    """When the peer was last known to be alive; None if it is not suspected because of silence."""
+    """When the peer was last known to be alive; None if missed heartbeats are not the reason for the suspicion."""
     began_at: float = 0.0
     order_serial: int = 0
-    """Serial of the daemon's first order that forbids the sentinel to acknowledge the peer."""
+    """Serial number of the first order that tells the sentinel to stop acknowledging the peer."""
     written_revision: int = 0
     """Revision of the peer's member record with the suspicion that began the wait; 0 if none is recorded. A later
     revision voids the wait, because the peer may have cleared the suspicion and renewed its lease (rule 7)."""
     wait_began_at: float = 0.0
     """When the store confirmed that the suspicion is recorded; 0.0 if no suspicion is recorded."""
     adopting: int = 0
-    """Revision of another node's suspicion that this node uses as its own; 0 if this node records a new suspicion."""
+    """Revision of another node's suspicion record that this node reuses; 0 if this node writes a new one."""
     declaration_sent: bool = False
     """True if this node sent a transaction that declares the peer down and does not know its outcome yet."""
     limit_logged: bool = False
@@ -77,12 +75,12 @@ class Suspicion(MutableState):
 
 
 class Suspicions:
-    """Suspects silent peers, records the suspicions and declares the peers down, step by step, for one node."""
+    """Suspects peers whose heartbeats are missing, waits for their leases to expire, and declares them down."""
 
     def __init__(self) -> None:
         self.by_peer: dict[Peer, Suspicion] = {}
         self.cleared_at: dict[Peer, float] = {}
-        """For each peer that cleared a suspicion but is still silent: when it cleared the suspicion."""
+        """For each peer that cleared a suspicion through etcd but still sends no heartbeats: when it did so."""
         self._written_count = 0
 
     # ---------------------------------------------------------------- queries
@@ -96,10 +94,10 @@ class Suspicions:
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
     def silent_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
-        """Return the peers that cleared a suspicion through the store and are still silent.
+        """Return the peers that proved to be alive through etcd but still send no heartbeats.
 
-        A peer is returned from `suspicions` suspicion times after it cleared the suspicion, until
-        `BACKOFF_AFTER_CLEARING_WAITS` declaration waits have passed.
+        A peer is included from `suspicions` suspicion timeouts after it cleared the suspicion, until the backoff
+        (`BACKOFF_AFTER_CLEARING_WAITS`) ends.
         """
         limit = BACKOFF_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
         return frozenset(
@@ -111,14 +109,14 @@ class Suspicions:
     # ---------------------------------------------------------------- steps
 
     def adopt(self, unsettled: Unsettled) -> None:
-        """Take over a transaction with an unknown outcome, which the sentinel kept when the previous daemon exited."""
+        """Resume a node-down transaction that was still in flight when the previous daemon process exited."""
         suspicion = Suspicion(unsettled.peer, declaration_sent=True, unsettled=unsettled)
         self.by_peer.setdefault(unsettled.peer, suspicion)
 
     def begin_epoch(self, epoch: int, context: StepContext) -> None:
-        """Drop the suspicions of previous epochs, because they and their waits prove nothing in the new epoch.
+        """Drop the suspicions of earlier coordinator epochs, because their lease waits are no longer valid.
 
-        Declarations of previous epochs are guarded by their epoch, so they can no longer commit.
+        Node-down transactions are guarded by their epoch, so the earlier ones can no longer commit.
         """
         for peer, suspicion in list(self.by_peer.items()):
             if suspicion.unsettled is not None and suspicion.unsettled.epoch < epoch:
@@ -141,7 +139,7 @@ class Suspicions:
             suspicion.must_leave = True
 
     def drop_obsolete(self, context: StepContext, silent: frozenset[Peer]) -> None:
-        """Drop the suspicions about peers that were heard again, are recorded as down, or have a new incarnation.
+        """Drop the suspicions of peers that are reachable again, recorded as down, or have a new incarnation.
 
         A peer stays suspected if the transaction that declares it down was already sent. That transaction may still
         commit, and an acknowledgement would let the peer run groups that then start elsewhere (rules 6 and 8).
@@ -169,17 +167,14 @@ class Suspicions:
         return context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision)
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record `serial` as the first order that forbids acknowledging the new suspects."""
+        """Record the serial number of the first order that tells the sentinel to stop acknowledging new suspects."""
         for suspicion in self.by_peer.values():
             if suspicion.order_serial == 0:
                 suspicion.order_serial = serial
                 context.schedule(context.now)
 
     def advance(self, context: StepContext, silent: frozenset[Peer], *, takeover: bool) -> None:
-        """Take the next step of every suspicion.
-
-        `takeover` is True if this node becomes coordinator when it declares the peer down.
-        """
+        """Advance every suspicion. If `takeover` is set, declaring the peer down makes this node coordinator."""
         for suspicion in list(self.by_peer.values()):
             known = context.view.members.get(suspicion.peer.node)
             if suspicion.unsettled is not None and suspicion.declaration_sent:
@@ -198,8 +193,7 @@ class Suspicions:
         attestation = attestation_of(known.record)
         confirmed = attestation is not None and attestation.kind == "confirmed"
         suspended = not confirmed and self._limit_reached(suspicion, context)
-        # No wait is needed: the peer's sentinel confirms that nothing runs, and never renews this incarnation (rule
-        # 10).
+        # No wait is needed: the peer's sentinel confirms that nothing runs, and never renews this lease (rule 10).
         if context.has_confirmed_end(peer) and not suspended:
             context.log_rule(10, "ended", peer.node)
             self._declare_down(suspicion, known, context, "ended", takeover=takeover)
@@ -254,7 +248,6 @@ class Suspicions:
         return True
 
     def _record(self, suspicion: Suspicion, known: Versioned[MemberRecord], context: StepContext) -> None:
-        """Record the suspicion in the member record of the peer, or adopt the suspicion that is recorded there."""
         coordinator = context.view.coordinator
         if coordinator is None:
             return
@@ -340,10 +333,10 @@ class Suspicions:
         *,
         takeover: bool,
     ) -> None:
-        """Settle a declaration with an unknown outcome (rule 8).
+        """Resolve a node-down transaction whose outcome is unknown (rule 8).
 
-        The store may still commit it, so the peer gets no acknowledgement until it is settled. Repeat the transaction
-        if the node is still lost. Otherwise cancel it, by rewriting the record that guards it.
+        etcd may still commit it, so the peer gets no acknowledgement until then. Repeat the transaction if the node is
+        still lost. Otherwise cancel it, by rewriting the record that guards it.
         """
         unsettled = suspicion.unsettled
         if unsettled is None or known is None or purposes.DeclareDown(suspicion.peer.node) in context.busy:
@@ -377,7 +370,7 @@ class Suspicions:
         outcome: Outcome,
         now: float,
     ) -> None:
-        """Process the outcome of a request about a suspected node."""
+        """Process the outcome of an etcd transaction that suspects a node, declares it down or cancels that."""
         for suspicion in self.by_peer.values():
             if suspicion.peer.node != purpose.node:
                 continue
@@ -387,8 +380,7 @@ class Suspicions:
                         if result.succeeded:
                             self._start_wait(suspicion, result, now)
                     else:
-                        # The transaction committed, or its guard failed and can never hold again. Either way, the
-                        # outcome is known.
+                        # The transaction committed, or its guard failed and can never hold again: the outcome is known.
                         suspicion.unsettled, suspicion.declaration_sent = None, False
                         suspicion.written_revision, suspicion.wait_began_at = 0, 0.0
                 case _:

@@ -12,26 +12,26 @@ from quorate.core.authority.messages import Heard
 
 EPOCHS_PER_TIMELINE: Final = 1_000_000
 EPOCH_STEP: Final = 1000
-"""Version 1.0 raises the epoch only by this number when it forces quorum."""
+"""Amount by which release 1.0 raises the coordinator epoch when it forces quorum."""
 
 
 def timeline_of(epoch: int) -> int:
-    """Return the timeline of an epoch; 0 if quorum was never forced."""
+    """Return the timeline number in a coordinator epoch. Each forced quorum raises it; 0 if none occurred."""
     return epoch // EPOCHS_PER_TIMELINE
 
 
 def forced_epoch(epoch: int, wall_s: float) -> int:
-    """Return the first epoch of a new timeline. If quorum is forced on two isolated nodes, the later one wins."""
+    """Return the coordinator epoch to use after a forced quorum. Of two isolated nodes, the later one wins."""
     return max(timeline_of(epoch) + 1, int(wall_s)) * EPOCHS_PER_TIMELINE
 
 
 def on_newer_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
-    """Return the peers whose store has superseded the one with this epoch. An unknown epoch is 0."""
+    """Return the reachable peers on which quorum was forced after `epoch`; none if `epoch` is 0 (unknown)."""
     return [one for one in heard if epoch and not one.silent and timeline_of(one.epoch) > timeline_of(epoch)]
 
 
 def on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
-    """Return the peers that still use a store which the one with this epoch has superseded."""
+    """Return the reachable peers that still use the cluster database from before a forced quorum."""
     return [one for one in heard if one.epoch and not one.silent and timeline_of(one.epoch) < timeline_of(epoch)]
 
 

@@ -1,10 +1,10 @@
-"""Calculate the heartbeat interval and the suspicion time for each pair of nodes (behaviours 02 §4.1).
+"""Calculate the heartbeat interval and the suspicion timeout for each pair of nodes (behaviours 02 §4.1).
 
 The sentinel loads this module, so it uses the standard library only.
 
 Nodes at different sites are *cross_site*, even if they share a network. Nodes at one site are *same_subnet* if they
 share a network (a network is one subnet), and *cross_subnet* otherwise. Both nodes of a pair see the same two records,
-so they calculate the same values. No setting of a pair changes the lease time L or the stop time G.
+so they calculate the same values. These settings never change the lease duration or the self-fencing time.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ LOCALITIES: Final[tuple[Locality, ...]] = ("same_subnet", "cross_subnet", "cross
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatSettings:
-    """A cluster's heartbeat settings for each kind of connection between nodes; 0 means not set."""
+    """A cluster's heartbeat settings for same-subnet, cross-subnet and cross-site links; 0 means unset."""
 
     profile: str = "default"
     delays_ms: Mapping[Locality, int] = field(default_factory=dict)
     thresholds: Mapping[Locality, int] = field(default_factory=dict)
     lease_ms: int = 0
     settled_profile: str = ""
-    """The previous profile, while the change to `profile` is in progress."""
+    """The previous timing profile, while the change to `profile` is in progress."""
 
     def timings(self, locality: Locality = "same_subnet") -> Timings:
         """Return the heartbeat timings between two nodes whose kind of connection is `locality`.
@@ -52,10 +52,7 @@ class NodeLocation:
 
 @dataclass(frozen=True, slots=True)
 class PeerTimings:
-    """The heartbeat interval and suspicion time between one node and each peer.
-
-    `base` applies to peers that are not in `by_node`.
-    """
+    """Heartbeat interval and suspicion timeout for each peer. `base` applies to peers not in `by_node`."""
 
     base: HeartbeatTiming
     by_node: Mapping[int, HeartbeatTiming] = field(default_factory=dict)
@@ -76,7 +73,7 @@ class PeerTimings:
 
 
 def locality_of(one: NodeLocation, other: NodeLocation) -> Locality:
-    """Return the kind of connection between two nodes. Site and network names are case-insensitive."""
+    """Classify the link between two nodes as same-subnet, cross-subnet or cross-site. Names ignore case."""
     if one.site.casefold() != other.site.casefold():
         return "cross_site"
     shared = {name.casefold() for name in one.networks} & {name.casefold() for name in other.networks}
@@ -121,7 +118,7 @@ def routed_peer_addresses(own: Mapping[str, str], peer: Mapping[str, str]) -> di
 
 
 def parse_heartbeat_settings(cluster: Mapping[str, object]) -> HeartbeatSettings:
-    """Return the heartbeat settings from the cluster's record in the file that a starting sentinel reads."""
+    """Parse the heartbeat settings from the cluster record in the snapshot file that the sentinel reads."""
 
     def number(name: str) -> int:
         value = cluster.get(name, 0)

@@ -27,7 +27,7 @@ EXPIRED: Final = "the lease expired"
 
 @dataclass(frozen=True, slots=True)
 class StopAll:
-    """Effect: stop every resource of the incarnation now, then call `confirm_stopped`."""
+    """Lease effect: stop all resources of this node's incarnation now, then call `confirm_stopped`."""
 
     incarnation: str
     reason: str
@@ -35,24 +35,24 @@ class StopAll:
 
 @dataclass(frozen=True, slots=True)
 class LeaseExtended:
-    """Effect: resources may run until `until` (boot time).
+    """Lease effect: resources may run until `until`, in seconds since boot.
 
-    The caller writes this expiry time to the lease page, the address guard and the watchdog.
+    The caller passes the expiry time on to the resource hosts (shared memory), the nftables filter and the watchdog.
     """
 
     incarnation: str
     until: float
     ending_s: float
-    """The time G within which resources must stop after `until`."""
+    """Self-fencing time: seconds after `until` within which resources must stop."""
 
 
 @dataclass(frozen=True, slots=True)
 class Suspend:
-    """Effect: freeze these groups, stop all other resources, then call `confirm_frozen`.
+    """Lease effect: freeze `groups`, stop all other resources, then call `confirm_frozen`.
 
-    Frozen resource hosts cannot stop anything. So the kernel must kill the caller if it has not issued all commands by
-    the time `by`. If the hosts are frozen after `freeze_by`, they may have begun to stop their resources. The caller
-    must then end the incarnation.
+    Frozen resource hosts cannot stop anything, so the kernel must kill the caller if it has not issued all commands
+    before the deadline `by`. Hosts frozen after `freeze_by` may have begun to stop their resources; the caller must
+    then end the incarnation.
     """
 
     groups: frozenset[str]
@@ -62,14 +62,14 @@ class Suspend:
 
 @dataclass(frozen=True, slots=True)
 class KillFrozenExcept:
-    """Effect: kill all frozen groups except these, without thawing them, then call `confirm_frozen`."""
+    """Lease effect: kill all frozen groups except `groups` without thawing them, then call `confirm_frozen`."""
 
     groups: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)
 class Resume:
-    """Effect: thaw the frozen groups. The kernel must kill the caller if it has not done so by the time `by`."""
+    """Lease effect: thaw the frozen groups. The kernel must kill the caller if it misses the deadline `by`."""
 
     by: float
 
@@ -85,10 +85,7 @@ Effect = StopAll | LeaseExtended | Suspend | KillFrozenExcept | Resume | DaemonH
 
 
 class Phase(Enum):
-    """What an incarnation of this node may do.
-
-    An incarnation goes through the phases in this order and can skip some. Only a suspension leads back.
-    """
+    """Lifecycle phase of a node's lease. Phases only advance, except that a renewal ends a suspension."""
 
     NONE = "the daemon has not named an incarnation yet"
     WAITING = "the incarnation never had a lease, so nothing of it runs"
@@ -101,10 +98,7 @@ class Phase(Enum):
 
 @dataclass(frozen=True, slots=True)
 class LeaseState:
-    """The lease state that the sentinel hands to its successor when it re-executes itself.
-
-    The fields have the same meaning as those of `Lease`.
-    """
+    """The fields of `Lease` that the sentinel preserves when it re-executes itself."""
 
     order: Order
     lease_until: float
@@ -128,12 +122,11 @@ class Lease:
         self.node = node
         self.timings = timings
         self.order = Order(serial=0)
-        """The daemon's order that is in effect. It names a new incarnation only after the previous one has ended."""
+        """The desired state from the daemon that is in effect. Its incarnation changes only after the old one ended."""
         self.lease_until = 0.0
-        """When the lease expires; 0.0 if the incarnation never had a lease. It only increases, until the lease is
-        revoked."""
+        """When the lease expires; 0.0 if none was granted yet. It only increases, until the lease is revoked."""
         self.ending_s = timings.ending_s
-        """The time G that belongs to `lease_until`."""
+        """Self-fencing time: seconds after `lease_until` within which resources must stop."""
         self.limits: SuspendLimitsByGroup | None = None
         """How long each group may stay suspended. None if all resources must stop when the lease expires."""
         self.suspension: Suspension | None = None
@@ -148,19 +141,16 @@ class Lease:
         self._ending = ""
         """The incarnation whose resources are being stopped, or an empty string. It never gets a lease again."""
         self._next_order: Order | None = None
-        """The newest order for another incarnation. It takes effect when the current incarnation has ended."""
+        """The daemon's latest order for a new incarnation; deferred until the current incarnation has ended."""
         self._store_role_until = 0.0
         """Until when the store has confirmed this node as coordinator of the current epoch; 0.0 if it has not."""
         self._began_at = now
-        """When this run of the sentinel began to serve the current incarnation."""
         self._acknowledged_at: dict[Peer, float] = {}
         """For each peer: when this node sent the newest heartbeat that the peer acknowledged in the current epoch."""
         self._all_acknowledged_at = 0.0
-        """The cached result of `_acknowledged_by_all`, for the order in `_calculated_for`."""
         self._calculated_for: Order | None = None
         """The order for which `_all_acknowledged_at` was calculated; None if it must be calculated again."""
         self._progress_at = now
-        """When the daemon last made progress."""
         self._hung = False
         """True if `DaemonHung` was returned since the daemon last made progress."""
 
@@ -168,7 +158,7 @@ class Lease:
 
     @property
     def phase(self) -> Phase:
-        """The phase of the current incarnation."""
+        """The lifecycle phase of the lease of this node's current incarnation."""
         incarnation = self.order.incarnation
         if incarnation == "":
             return Phase.NONE
@@ -182,10 +172,10 @@ class Lease:
 
     @property
     def times(self) -> LeaseTimes:
-        """The times for further renewals.
+        """The lease duration and self-fencing time that apply to the next renewals.
 
-        An incarnation that is up takes them from its member record, because other nodes wait for the recorded times
-        (rule 17).
+        Once admitted, a node takes them from its member record, because other nodes wait for the recorded times (rule
+        17).
         """
         return self.order.lease_times or self.timings.lease_times
 
@@ -230,13 +220,12 @@ class Lease:
 
     @property
     def _role_released(self) -> bool:
-        """True if this node has given up the coordinator role of the current epoch (rule 12)."""
         return self.order.epoch <= self.released_epoch
 
     def _role_until(self) -> float:
-        """Return until when the store, or the acknowledgements of all nodes, let this node act as coordinator.
+        """Return when this node's coordinator authority expires, as confirmed by etcd or by all nodes' acks.
 
-        The acknowledgements keep the groups running during an outage of the store. They are safe, because a node stops
+        The acknowledgements keep groups running during an etcd outage. They are safe, because a node stops
         acknowledging the coordinator before it begins to replace it, unless the role was released (rules 4 and 12).
         """
         since = self._acknowledged_by_all()
@@ -244,10 +233,10 @@ class Lease:
         return max(self._store_role_until, by_all)
 
     def _acknowledged_by_all(self) -> float:
-        """Return since when every required node has acknowledged this node; 0.0 if acknowledgements do not count.
+        """Return the send time of the oldest of the required peers' last acknowledged heartbeats, or 0.0.
 
-        This is called several times for every datagram. So the result is cached until the order changes, or until the
-        node with the oldest acknowledgement acknowledges again.
+        This runs several times per datagram, so the result is cached until the daemon's order changes or the oldest
+        acknowledgement is replaced.
         """
         order = self.order
         if self._calculated_for is not order:
@@ -257,7 +246,7 @@ class Lease:
         return self._all_acknowledged_at
 
     def deadline(self) -> float | None:
-        """Return when `tick` must be called next, at the latest."""
+        """Return the latest time at which `tick` must be called next; None if no timer is pending."""
         due = [] if self._hung else [self._progress_at + self.timings.hang_limit_s]
         if self.suspension is not None:
             due.append(self.suspension.deadline(self.limits or {}))
@@ -268,7 +257,7 @@ class Lease:
     # ---------------------------------------------------------------- re-execution of the sentinel
 
     def state(self) -> LeaseState | None:
-        """Return the state for the sentinel's successor. None while resources are frozen or being stopped."""
+        """Return the lease state to preserve across a re-exec; None while resources are frozen or stopping."""
         if self._ending or self._next_order is not None or self.suspension is not None:
             return None
         return LeaseState(
@@ -291,9 +280,10 @@ class Lease:
     # ---------------------------------------------------------------- events
 
     def apply_order(self, order: Order, now: float) -> tuple[Effect, ...]:
-        """Apply an order of the daemon. A new incarnation begins only after the previous one has ended.
+        """Apply the desired state that the daemon sent, and return the effects for the sentinel to execute.
 
-        Other nodes take a new incarnation as proof that nothing of the previous one runs.
+        A new incarnation begins only after the previous one has ended, because other nodes take it as evidence that
+        nothing of the previous one runs.
         """
         self.record_progress(now)
         previous = self.order.incarnation
@@ -331,7 +321,7 @@ class Lease:
         return self._extend(until, now)
 
     def learn_epoch(self, heartbeat: Heartbeat) -> None:
-        """Follow an acting coordinator of a later epoch, although the daemon has not reported that epoch yet.
+        """Adopt a newer coordinator epoch from that coordinator's heartbeat, before the daemon reports it.
 
         The new coordinator must be able to renew this node's lease while this node's daemon hangs (rule 12). This is
         safe: an acting coordinator has seen its epoch committed, so no transaction that is guarded by an earlier epoch
@@ -364,8 +354,8 @@ class Lease:
     def acknowledge(self, heartbeat: Heartbeat, now: float) -> Acknowledgement | None:
         """Return the acknowledgement of a heartbeat; None if this node must not acknowledge it (rules 2 and 4).
 
-        An acknowledgement extends the sender's authority. A suspected peer gets none, or its lease could outlast the
-        wait.
+        An acknowledgement extends the sender's lease. A suspected peer gets none, because this node is waiting for that
+        lease to expire.
         """
         order = self.order
         sender = heartbeat.sender
@@ -376,18 +366,17 @@ class Lease:
     def _may_acknowledge(self, sender: Peer, now: float) -> bool:
         """Return True if this node may acknowledge heartbeats of `sender` now.
 
-        The coordinator does so only while it has authority itself, because otherwise it may have been replaced. All
-        other nodes acknowledge only the coordinator.
+        The coordinator needs valid authority to do so, or it may have been replaced. Other nodes acknowledge only it.
         """
         if self.order.coordinator == self.node:
             return self.acting(now)
         return sender.node == self.order.coordinator and not self.revoked
 
     def acknowledgement_in(self, heartbeat: Heartbeat, sent_at: float) -> Acknowledgement | None:
-        """Return the acknowledgement that a peer's heartbeat carries for our heartbeat sent at `sent_at`.
+        """Extract the acknowledgement, piggybacked on a peer's heartbeat, of our heartbeat sent at `sent_at`.
 
-        Return None if our heartbeat may name an earlier incarnation. The peer only acknowledges heartbeats of its own
-        epoch, and its heartbeat names that epoch.
+        Return None if our heartbeat may belong to an earlier incarnation. The epoch is taken from the peer's heartbeat,
+        because the peer acknowledges no other.
         """
         if sent_at <= self._began_at:
             return None
@@ -417,10 +406,7 @@ class Lease:
         return ()
 
     def confirm_stopped(self, incarnation: str, now: float) -> tuple[Effect, ...]:
-        """Record that all resources of `incarnation` are confirmed stopped.
-
-        From now on, the sentinel tells the other nodes that this incarnation has ended.
-        """
+        """Record that all resources of `incarnation` have stopped, so that the sentinel tells the other nodes."""
         self.ended = incarnation
         if self._ending == incarnation:
             self._ending = ""
@@ -435,10 +421,9 @@ class Lease:
         return self._check_suspension(self.suspension, now) or self._renew_as_coordinator(now)
 
     def tick(self, now: float) -> tuple[Effect, ...]:
-        """Check whether the lease has expired, and whether the daemon hangs.
+        """Check whether the lease has expired or the daemon hangs, and return the resulting effects.
 
-        A coordinator whose daemon hangs can fail over no group, so it releases the role. Its groups keep running (rule
-        12).
+        A coordinator whose daemon hangs releases the role, because it cannot fail over groups. Its groups keep running.
         """
         effects: list[Effect] = []
         if self.phase is Phase.GRANTED and now >= self.lease_until:
@@ -465,7 +450,6 @@ class Lease:
     # ---------------------------------------------------------------- internals
 
     def _renew_as_coordinator(self, now: float) -> tuple[Effect, ...]:
-        """Renew this node's lease for as long as it may act as coordinator (rule 4)."""
         return self._extend(self._role_until(), now) if self._has_role else ()
 
     def _extend(self, until: float, now: float) -> tuple[Effect, ...]:
@@ -479,7 +463,7 @@ class Lease:
         return (moved, Resume(until)) if resumes else (moved,)
 
     def _may_resume(self, until: float, now: float) -> bool:
-        """Return True if all freezing and stopping is finished, and the renewal leaves enough time to thaw."""
+        """Return True if freezing has finished, and the renewed lease leaves enough time to thaw the groups."""
         return self.phase is Phase.SUSPENDED and until - now >= self.times.lease_s / 2
 
     def _expire(self, now: float) -> tuple[Effect, ...]:
@@ -495,7 +479,6 @@ class Lease:
         return (Suspend(self.suspension.groups, self._freeze_by, self.lease_until + ENDING_FRACTION * self.ending_s),)
 
     def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
-        """Kill the groups that have reached their suspend limit, and end the incarnation if none is left."""
         if suspension.settle_by is not None and now >= suspension.settle_by:
             return self._revoke("something was neither frozen nor killed in time", now)
         kept = suspension.groups_within_limit(self.limits or {}, now)

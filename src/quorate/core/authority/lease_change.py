@@ -27,16 +27,16 @@ from quorate.model.records import CommitResult, Put, Unchanged
 
 
 class LeaseChange:
-    """Changes the lease times of one incarnation, step by step."""
+    """State machine that safely lengthens or shortens this node's lease while resources run."""
 
     def __init__(self, in_use: LeaseTimes) -> None:
         self.in_use = in_use
-        """The times with which the sentinel must renew the lease from now on."""
+        """The lease duration and self-fencing time that the sentinel must use for renewals from now on."""
         self._followed_at: float | None = None
-        """When this daemon first knew that the sentinel uses these times."""
+        """When the sentinel confirmed that it uses the lease times in `in_use`."""
 
     def step(self, context: StepContext, wanted: LeaseTimes, last_order: Order) -> None:
-        """Take the next step toward the `wanted` times. This node must be recorded as up."""
+        """Advance the change to the `wanted` lease times. This node must be recorded as up."""
         me = context.view.members[context.node]
         recorded = lease_times_of(me.record, self.in_use)
         if self.in_use.covers(wanted):
@@ -53,12 +53,11 @@ class LeaseChange:
             self._shorten(context, self._followed_at + recorded.declaration_wait_s)
 
     def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
-        """Record longer times. Write even if the record has them, because a write of shorter ones may still commit."""
+        """Store longer lease times, even if already stored: an earlier write of shorter ones may still commit."""
         if self._record(context, times):
             context.log_rule(17, "record a longer lease", context.node)
 
     def _shorten(self, context: StepContext, expired_at: float) -> None:
-        """Record the times in use as soon as all longer leases have expired."""
         if context.now < expired_at:
             context.schedule(expired_at)
         elif self._record(context, self.in_use):
@@ -71,7 +70,7 @@ class LeaseChange:
         return context.commit(purposes.RecordLeaseTimes(), guards, (put_member(with_lease_times(me.record, times)),))
 
     def handle_outcome(self, request: Request, outcome: Outcome, incarnation: str) -> None:
-        """Use the times that the store has confirmed. No earlier write of this node can commit any more."""
+        """Start using the new lease times once etcd confirms their write. No earlier write can commit then."""
         match request, outcome:
             case CommitRequest(writes=(Put(value=value),)), Responded(result=CommitResult(succeeded=True)):
                 written = decode(value, MemberRecord)

@@ -1,9 +1,8 @@
-"""Keep this node in the cluster, and perform its tasks concerning the other nodes (design §4).
+"""Maintain this node's cluster membership, and detect failures of other nodes (design §4).
 
-`step` is level-triggered: it acts on the current view (from the store) and report (from the sentinel), not on the last
-event. Each step asks for at most one store request per purpose, and builds the complete order for the sentinel.
-`handle_outcome` processes the outcomes of the requests. `Membership` also decides when the other modules of this
-package run.
+`step` is level-triggered: it acts on the cached etcd records and the sentinel's latest report, not on the last event.
+Each step issues at most one etcd request per purpose, and builds the sentinel's complete desired state (its order).
+`handle_outcome` processes the outcomes of the requests. `Membership` also drives the other modules of this package.
 """
 
 from __future__ import annotations
@@ -42,22 +41,22 @@ from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.model.records import Absent, Put, Unchanged
 
 HOST_WAIT_S = 5.0
-"""How long a node waits for its resource host before it asks to be admitted without one."""
+"""How long a starting node waits for its resource host process before it joins the cluster anyway."""
 
 
 class MembershipStep(LocalValue):
-    """The output of one `Membership` step: the complete order for the sentinel, and requests to the store."""
+    """Output of one `Membership` step: the sentinel's desired state, etcd requests and the next deadline."""
 
     order: Order
     requests: tuple[Request, ...]
     notes: tuple[RuleNote, ...]
     deadline: float | None
     lease_margin_s: float | None = None
-    """If set, another step is due when less than this time is left of the lease."""
+    """If set, run the next step when the remaining lease time falls below this many seconds."""
 
 
 class Membership:
-    """Keeps one node in the cluster, and decides about the other nodes if this node is the coordinator."""
+    """State machine that keeps a node in the cluster and, on the coordinator, admits and expels others."""
 
     def __init__(
         self,
@@ -74,10 +73,10 @@ class Membership:
         suspicion_delay: type[SuspicionDelay] = SuspicionDelay,
         lease_change: type[LeaseChange] = LeaseChange,
     ) -> None:
-        """Create the membership of one node. The last six arguments are the classes that implement the rules."""
+        """Initialize the state machine. The last six arguments inject the classes that implement the protocol."""
         self.node = node
         self.timings = timings
-        """The desired lease time L and stop time G, and the slowest heartbeats that this node has with any peer."""
+        """The configured lease and self-fencing times, and the slowest heartbeat timing with any peer."""
         self.paces: PeerTimings | None = None
         """Heartbeat interval and suspicion time for each peer; None if `timings` applies to all."""
         self.boot_id = boot_id
@@ -85,30 +84,20 @@ class Membership:
         """The wall-clock time of the next step, in seconds. It is recorded for display only; no decision uses it."""
         self.incarnation = ""
         self.leaving = False
-        """Set to True to leave cleanly: the node stops all its resources and records the proof `released`."""
+        """Set to True to leave the cluster cleanly: the node stops all resources and records a clean shutdown."""
         self.left = False
         self.can_host = True
-        """True if the resource host of this node is ready.
-
-        The host should be ready before the admission, because groups can arrive at once, also by failback from a
-        healthy node.
-        """
+        """True if the resource host is ready. Joining waits for it, because groups can be assigned immediately."""
         self.software = OWN_SOFTWARE
         """The software that this node runs, as reported in its join request."""
         self.compatible = True
-        """True if this node's software can read all records that the cluster's level allows.
-
-        A node with incompatible software neither asks to be admitted nor forms the cluster.
-        """
+        """True if this release supports the cluster's functional level. If not, the node neither joins nor forms."""
         self.may_form = True
         """False if this node may only join an active cluster and must not form one (PreventQuorum)."""
         self.links_up = True
-        """False if this node has just started and some of its links are not up yet.
-
-        A node does not form the cluster before its links are up.
-        """
+        """False while network links are still coming up after a start. The node forms no cluster until then."""
         self._given_up = ""
-        """The incarnation that this node ends by its own decision, because one of its resources cannot be stopped."""
+        """The incarnation that this node ends voluntarily, because one of its resources cannot be stopped."""
         self._incarnation_began_at = now
         self._stopped_at_s = 0.0
         """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
@@ -123,7 +112,7 @@ class Membership:
         self._lease_change = lease_change(timings.lease_times)
         self._order = Order(serial=0)
         self._proved_at = 0.0
-        """When the store last proved this node's authority."""
+        """When an etcd response last renewed this node's lease."""
         self._adopted = False
         self._epoch = 0
 
@@ -135,7 +124,7 @@ class Membership:
         return me is not None and me.record.state == "up" and me.record.incarnation == self.incarnation != ""
 
     def is_coordinator(self, view: AuthorityView, report: Report) -> bool:
-        """Return True if this node is the coordinator, has not released the role, and has a complete view."""
+        """Return True if this node is the coordinator, has not released the role, and its cache is current."""
         known = view.coordinator
         return (
             known is not None
@@ -148,12 +137,12 @@ class Membership:
 
     @property
     def timings_in_use(self) -> Timings:
-        """The timings with this node's current lease. While L changes, they differ from `timings`."""
+        """The timings in effect. They differ from `timings` while the lease duration is being changed."""
         return self.timings.with_lease(self._lease_change.in_use) if self.incarnation else self.timings
 
     @property
     def awaited(self) -> frozenset[int]:
-        """The silent nodes that are not suspected yet, because links return late after an outage (rule 16)."""
+        """Unreachable nodes that are not suspected yet, because their links may return late after an outage."""
         return self._suspicion_delay.awaited
 
     @property
@@ -180,10 +169,7 @@ class Membership:
     def step(
         self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
     ) -> MembershipStep:
-        """Decide what this node does now for its membership.
-
-        `busy` are the purposes of the store requests in flight.
-        """
+        """Run one step of the membership protocol. `busy` are the purposes of the etcd requests in flight."""
         if not self._adopted:  # send no new order until the previous daemon's state is known
             return MembershipStep(self._order, (), (), None)
         if view.position.revision == 0 and not self.leaving:
@@ -225,10 +211,10 @@ class Membership:
         return MembershipStep(order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s)
 
     def adopt(self, report: Report) -> None:
-        """Take over the incarnation and the unsettled transactions from the previous daemon (rule 8).
+        """Restore the incarnation and the in-doubt transactions of the previous daemon from the sentinel.
 
-        They may still commit, so the nodes that they concern must stay unacknowledged across a restart of the daemon.
-        Only the sentinel's first report names them. Pass it when it arrives: the first step may see a newer report.
+        The transactions may still commit, so the affected nodes must stay unacknowledged across a daemon restart (rule
+        8). Only the sentinel's first report lists them. Pass it when it arrives: the first step may see a newer report.
         """
         previous = report.order
         if previous is None or self._adopted:
@@ -291,7 +277,7 @@ class Membership:
         return bool(joining) and has_waited and not any(one.acting for one in heard)
 
     def _lease_end(self, context: StepContext) -> float:
-        """Return, as wall-clock time, when the ended incarnation's lease expired, or else when this daemon started."""
+        """Return the wall-clock time at which the previous lease expired, or else at which this daemon started."""
         return context.wall_s - max(0.0, context.now - (context.report.lease_until or self._incarnation_began_at))
 
     def _begin_incarnation(self, context: StepContext) -> None:
@@ -326,7 +312,6 @@ class Membership:
             context.log_rule(3, "order obeyed", self.node)
 
     def _ask_to_join(self, context: StepContext) -> None:
-        """Ask to be admitted, and form the cluster if this node is allowed to (rules 11 and 13)."""
         view = context.view
         mine = view.joins.get(self.node)
         waits_for_host = not self.can_host and context.now - self._incarnation_began_at < HOST_WAIT_S
@@ -350,12 +335,11 @@ class Membership:
         if self.may_form and (self.links_up or formation.unsettled is not None):
             formation.step(context, self.boot_id, self.awaited)
         elif self.may_form:
-            formation.reset(context.now)  # the wait for a coordinator begins when this node can hear one
+            formation.reset(context.now)  # the wait for a coordinator begins once heartbeats can arrive
 
     # ---------------------------------------------------------------- tasks concerning other nodes
 
     def _lead(self, context: StepContext, silent: frozenset[Peer]) -> None:
-        """Do the coordinator's tasks: monitor all nodes, admit nodes, and resolve partitions."""
         view = context.view
         self._tasks.suspicions.drop_obsolete(context, silent)
         quiet = self._tasks.suspicions.silent_but_alive(context.now, context)
@@ -374,7 +358,6 @@ class Membership:
         self._tasks.admissions.step(context)
 
     def _follow(self, context: StepContext, silent: frozenset[Peer]) -> None:
-        """Monitor the coordinator, and take over its role if it is lost or has released the role."""
         known = context.view.coordinator
         if known is None:
             return
@@ -399,7 +382,7 @@ class Membership:
     # ---------------------------------------------------------------- responses
 
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        """Process the outcome of a store request. Return the lease renewal that the response proves, or None."""
+        """Process the outcome of an etcd request. Return the lease renewal that it justifies, or None."""
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
         if isinstance(outcome, Responded):

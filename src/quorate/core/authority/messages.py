@@ -16,10 +16,7 @@ from quorate.model.quorum.member_log import MemberLog
 
 
 class Peer(NamedTuple):
-    """A node in one of its incarnations. An incarnation is never reused.
-
-    `Peer` is a named tuple for speed: it is the key of every lookup for each datagram.
-    """
+    """A node number and one of its incarnations. A named tuple for speed: it keys every per-datagram lookup."""
 
     node: int
     incarnation: str
@@ -52,8 +49,7 @@ class Order:
     epoch: int = 0
     coordinator: int = 0
     acknowledge: tuple[Peer, ...] = ()
-    """Peers that the sentinel may acknowledge: up and not suspected. Acknowledging another peer could extend a lease
-    for whose expiry this node is waiting (rules 2, 5, 8)."""
+    """Peers that are up and not suspected. Acknowledging others could extend a lease that must expire first."""
     admitting: tuple[Peer, ...] = ()
     """Nodes that are being admitted: they get this node's heartbeats and are asked to acknowledge them (rule 11)."""
     required: tuple[Peer, ...] = ()
@@ -63,7 +59,7 @@ class Order:
     """True if every majority of the voters contains a node that is up. Only then can acknowledgements replace the
     store (rule 4)."""
     watched: tuple[Peer, ...] = ()
-    """Peers that this node suspects if they are silent."""
+    """Peers that this node suspects to be down if their heartbeats are missing."""
     members: tuple[Peer, ...] = ()
     """All other nodes that are up, each with the incarnation that the store records."""
     unsettled: tuple[Unsettled, ...] = ()
@@ -73,13 +69,13 @@ class Order:
     """True if the sentinel must stop every resource of this incarnation and confirm it, so that other nodes can take
     over without waiting (rules 3 and 10)."""
     lease_times: LeaseTimes | None = None
-    """The times that the member record of this incarnation allows (rule 17); None before the first join."""
+    """The lease and self-fencing times that this node's member record allows; None before the first join."""
     may_rest: tuple[Peer, ...] = ()
     """Peers that need no regular heartbeats, unless one of the two nodes is the coordinator (decision 0268)."""
 
 
 class GroupLimit(NamedTuple):
-    """How long a group may stay suspended, and which resources it has."""
+    """A group's resources, and the maximum time that they may stay frozen after the node's lease expires."""
 
     group: str
     limit_s: float
@@ -89,21 +85,21 @@ class GroupLimit(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SuspendLimits:
-    """The suspend limits of all groups that may run on this node (rule 15). Anything else stops at lease expiry."""
+    """Message to the sentinel: how long each group may stay frozen after lease expiry. Unlisted groups stop."""
 
     groups: tuple[GroupLimit, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Renewal:
-    """Tells the sentinel that a response from the store proves this node's authority from `since` on.
+    """Message to the sentinel: an etcd response justifies renewing the lease, counted from `since`.
 
     `since` is when the request was sent, because the record may have changed before the response arrived (rule 1).
     """
 
     incarnation: str
     epoch: int
-    """The epoch in which this node is proved to be coordinator; 0 if only its membership is proved."""
+    """The epoch for which etcd confirms this node as coordinator; 0 if it confirms only membership."""
     since: float
 
 
@@ -118,9 +114,9 @@ class Heartbeat(NamedTuple):
     acting: bool = False
     """True if the sender is the coordinator of `epoch`, as far as the sender knows."""
     heard: tuple[int, ...] = ()
-    """Nodes whose heartbeats the sender hears."""
+    """Nodes from which the sender receives heartbeats."""
     mutual: tuple[int, ...] = ()
-    """Nodes that the sender hears and that report that they hear the sender."""
+    """Nodes with which the sender exchanges heartbeats in both directions."""
     ended: str = ""
     """The sender's incarnation whose resources have all stopped. It never gets a lease again, so it can be declared
     down without waiting (rule 10)."""
@@ -150,7 +146,7 @@ class Acknowledgement:
 
 
 class Heard(NamedTuple):
-    """What a sentinel knows about one peer from its heartbeats."""
+    """A peer's state, as the sentinel derives it from the peer's heartbeats."""
 
     peer: Peer
     epoch: int
@@ -171,8 +167,7 @@ class Heard(NamedTuple):
     seen_log: MemberLog | None = None
     """The newest log of this node's etcd member that the peer has seen, in any incarnation."""
     refuses: bool = False
-    """True if the peer takes another machine for this node, because one of the two runs on a clone of the other's
-    disk."""
+    """True if the peer has a different machine on record for this node, because a disk image was cloned."""
     suspended: bool = False
     at: float = 0.0
     """When the last heartbeat of this incarnation arrived."""
@@ -186,8 +181,7 @@ class Report:
     """The sentinel's complete state, sent to the daemon on every change and once per heartbeat interval."""
 
     serial: int
-    """Serial of the order in effect. The acknowledgements that it forbids have stopped, so the daemon may now record
-    its suspicions (rule 5)."""
+    """Serial number of the daemon's order in effect. It confirms that acks to suspected peers have stopped."""
     now: float
     incarnation: str
     lease_until: float
@@ -196,12 +190,12 @@ class Report:
     acting: bool
     heard: tuple[Heard, ...] = ()
     silent: tuple[Peer, ...] = ()
-    """Monitored peers that this node has not heard for the suspicion time."""
+    """Monitored peers whose heartbeats have been missing for the suspicion timeout."""
     unsettled: tuple[Unsettled, ...] = field(default=())
     watchdog_s: float = 0.0
     """Timeout of the armed watchdog, in seconds; 0.0 if no watchdog is armed."""
     order: Order | None = None
-    """The order in effect. Only the first report to a newly connected daemon contains it."""
+    """The desired state in effect. Only the first report to a newly connected daemon contains it."""
     lapsed_at: float = 0.0
     """When a lease of this node last expired; 0.0 if that has never happened."""
     stalled_at: float = 0.0

@@ -1,6 +1,6 @@
-"""Define the purposes of the daemon's requests to the store. The rules are those of design §4.
+"""Define tags that identify the purpose of each of the daemon's etcd requests (rules: design §4).
 
-The purpose routes the outcome to its handler. At most one request per purpose is in flight.
+The tag routes the outcome to its handler. At most one request per tag is in flight.
 """
 
 from __future__ import annotations
@@ -10,71 +10,71 @@ from quorate.model.keys import StatusKind
 
 
 class Join(LocalValue):
-    """Asks the coordinator to admit this node (rule 11)."""
+    """Tag of the etcd write that asks the coordinator to admit this node (rule 11)."""
 
 
 class WriteOwnEnd(LocalValue):
-    """Records this node's own incarnation as down, so that its groups can start elsewhere (rules 3, 10 and 13)."""
+    """Tag of the etcd write by which this node declares itself down, so that its groups can fail over."""
 
 
 class RenewLease(LocalValue):
-    """Reads the records that prove the lease and the role of this node (rules 3 and 4)."""
+    """Tag of the etcd read that renews this node's lease and coordinator role (rules 3 and 4)."""
 
 
 class ClearSuspicion(LocalValue):
-    """Removes the suspicion against this node, which proves that it is alive (rule 3)."""
+    """Tag of the etcd write by which a node suspected to be down shows that it is alive (rule 3)."""
 
 
 class RecordLeaseTimes(LocalValue):
-    """Writes this node's lease time and stop time to its member record, for others to wait on (rule 17)."""
+    """Tag of the etcd write that stores this node's lease and self-fencing times in its member record."""
 
 
 class TakeOver(LocalValue):
-    """Makes this node the coordinator, or the successor to which it hands the role (rule 12)."""
+    """Tag of the etcd write that makes this node, or its chosen successor, the coordinator (rule 12)."""
 
 
 class Suspect(LocalValue):
-    """Records the suspicion against a node (rule 5)."""
+    """Tag of the etcd write that marks a node as suspected to be down (rule 5)."""
 
     node: int
 
 
 class DeclareDown(LocalValue):
-    """Declares a node down (rule 7)."""
+    """Tag of the etcd write that declares a node down (rule 7)."""
 
     node: int
 
 
 class SettleDeclaration(LocalValue):
-    """Cancels a declaration with an unknown outcome, so that it cannot commit late (rule 8)."""
+    """Tag of the etcd write that cancels an in-doubt node-down transaction, so it cannot commit late."""
 
     node: int
 
 
 class Admit(LocalValue):
-    """Admits a node (rule 11)."""
+    """Tag of the etcd write that admits a joining node to the cluster (rule 11)."""
 
     node: int
 
 
 class WithdrawAdmission(LocalValue):
-    """Cancels an admission with an unknown outcome, so that it cannot commit late (rule 8)."""
+    """Tag of the etcd write that cancels an in-doubt admission of a node, so it cannot commit late."""
 
     node: int
 
 
 class SuspectBeforeForming(LocalValue):
-    """Records the suspicion against the previous coordinator, before this node forms the cluster (rule 13)."""
+    """Tag of the etcd write that marks the previous coordinator as suspected, before cluster formation."""
 
     incarnation: str
 
 
 class Form(LocalValue):
-    """Forms the cluster (rule 13)."""
+    """Tag of the etcd write that forms the cluster, with this node as coordinator (rule 13)."""
 
 
 class SettleForming(LocalValue):
-    """Cancels a forming transaction with an unknown outcome, so that it cannot commit late (rule 8)."""
+    """Tag of the etcd write that cancels an in-doubt cluster formation, so it cannot commit late."""
 
 
 MembershipPurpose = (
@@ -93,39 +93,39 @@ MembershipPurpose = (
     | Form
     | SettleForming
 )
-"""The purposes of the requests of `Membership`, which also gets their outcomes."""
+"""The tags of the etcd requests whose outcomes are routed to `Membership`."""
 
 
 class Assign(LocalValue):
-    """Assigns groups to nodes, as the coordinator."""
+    """Tag of the coordinator's etcd write that assigns groups to nodes."""
 
 
 class CountFailures(LocalValue):
-    """Counts the failures of nodes for their quarantine, as the coordinator."""
+    """Tag of the coordinator's etcd write that counts node failures, to decide on quarantine."""
 
 
 class RecordResets(LocalValue):
-    """Records that watchdogs have reset their machines, as the coordinator."""
+    """Tag of the coordinator's etcd write that records that watchdogs have reset lost nodes."""
 
 
 class ReportGroups(LocalValue):
-    """Reports the states of the groups on this node."""
+    """Tag of the etcd write that reports the states of the groups on this node."""
 
 
 class ReportReplica(LocalValue):
-    """Writes what this node knows about the replicas of a resource."""
+    """Tag of the etcd write that reports this node's replication status for a resource."""
 
     resource: str
 
 
 class ReportNode(LocalValue):
-    """Writes a status record of this node."""
+    """Tag of the etcd write that updates one of this node's status records."""
 
     kind: StatusKind
 
 
 class ClearStopping(LocalValue):
-    """Removes *stopping* from the intent of this node."""
+    """Tag of the etcd write that clears this node's *stopping* flag."""
 
 
 Purpose = (

@@ -1,8 +1,8 @@
-"""Renew this node's own authority through the store (design §4 rules 3 and 4).
+"""Renew this node's lease through etcd (design §4 rules 3 and 4).
 
-If acknowledgements are missing, the node reads its member record, so that a fault of the coordinator or of the
-heartbeats stops no healthy group. This module also clears a suspicion against this node, applies the records in each
-response (rule 9), and says what a response proves. The sentinel keeps the lease itself (`lease`).
+If heartbeat acknowledgements are missing, the node reads its member record instead, so that a coordinator or heartbeat
+fault stops no healthy group. This module also clears a suspicion against this node, and updates the cache from each
+response (rule 9). The lease itself lives in the sentinel (`lease`).
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from quorate.model.records import CommitResult, Delete, Put, StoreSnapshot, Unch
 
 
 def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
-    """Renew the lease through the store if acknowledgements are missing or this node is suspected (rule 3).
+    """Renew the lease through etcd if heartbeat acks are missing or this node is suspected to be down.
 
-    `proved_at` is when the store last proved this node's authority.
+    `proved_at` is the time of the last renewal through etcd (rule 3).
     """
     me = context.view.members[context.node]
     suspicion = me.record.suspicion
@@ -55,10 +55,7 @@ def _unsuspected(record: MemberRecord) -> MemberRecord:
 
 
 def apply_response(request: Request, result: StoreSnapshot | CommitResult, view: AuthorityView) -> None:
-    """Apply the records in a store response to the view.
-
-    Newer records in the view stay, so that a late response cannot bring back an older state (rule 9).
-    """
+    """Update the cache from an etcd response. Records that are newer in the cache are kept (rule 9)."""
     if isinstance(result, StoreSnapshot):
         for item in result.items:
             view.update_key(item.key, item.value, item.mod_revision)
@@ -75,10 +72,10 @@ def apply_response(request: Request, result: StoreSnapshot | CommitResult, view:
 
 
 def renewal_from(node: int, incarnation: str, request: Request, outcome: Responded) -> Renewal | None:
-    """Return the renewal that a response to `RenewLease` or `ClearSuspicion` proves, or None.
+    """Return the lease renewal that a response to `RenewLease` or `ClearSuspicion` justifies, or None.
 
     The renewal counts from when the request was sent, because a suspicion may have been recorded before the response
-    arrived. `ClearSuspicion` proves the incarnation whose record it wrote, which need not be the current one.
+    arrived. `ClearSuspicion` renews the incarnation whose record it wrote, which need not be the current one.
     """
     key = keys.member(node)
     match outcome.result:

@@ -13,17 +13,17 @@ from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import LeaseTimes
 
 SINGLE_NODE_LEASE_S: Final = 5.0
-"""The minimum lease of a node that is alone. On a busy machine, a restart of etcd has taken 3.8 s."""
+"""Minimum lease duration on the only node that is up. On a busy machine, an etcd restart has taken 3.8 s."""
 
 
 def depends_on_store(view: AuthorityView) -> bool:
-    """Return True if acknowledgements (rule 4) cannot keep the leases alive while etcd restarts."""
+    """Return True if leases need etcd to be renewed, because heartbeat acks cannot replace it (rule 4)."""
     up = view.up()
     return len(up) == 1 or not view.is_needed_for_quorum(up)
 
 
 class SingleNodeLease:
-    """Chooses the lease times that a node should record while it is up."""
+    """Chooses a longer lease while only etcd can renew it, as on the only node that is up."""
 
     def __init__(self) -> None:
         self.members_restart = False
@@ -31,7 +31,7 @@ class SingleNodeLease:
         self._alone_since: float | None = None
 
     def wanted(self, context: StepContext, usual: LeaseTimes) -> LeaseTimes:
-        """Return the `usual` times, or a longer lease if only the store can renew it."""
+        """Return the `usual` lease times, or longer ones if only etcd can renew the lease."""
         if self._stays_alone(context) or (self.members_restart and depends_on_store(context.view)):
             return usual.longest(LeaseTimes(SINGLE_NODE_LEASE_S, usual.ending_s))
         return usual

@@ -1,7 +1,6 @@
-"""Define the context of one `Membership` step: its inputs, its store requests and its log notes.
+"""Define the inputs and outputs of one step of the `Membership` state machine.
 
-All modules of `core.authority` that take part in a step share one `StepContext`. This module also defines the requests
-to the store, their outcomes, and the notes that say which rule was applied.
+All modules of `core.authority` that take part in a step share one `StepContext`.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ Timed = TypeVar("Timed", MemberRecord, JoinRequest)
 
 
 class ReadRequest(LocalValue):
-    """A linearizable read of some keys. At most one request per purpose is in flight."""
+    """A linearizable read of keys from etcd, tagged with its purpose."""
 
     purpose: Purpose
     keys: tuple[str, ...]
@@ -40,25 +39,25 @@ Request = ReadRequest | CommitRequest
 
 
 class Responded(LocalValue):
-    """Outcome of a request: the store responded."""
+    """Outcome of an etcd request: a response arrived."""
 
     sent_at: float
     result: StoreSnapshot | CommitResult
 
 
 class NotExecuted(LocalValue):
-    """Outcome of a request: the store has certainly not executed it."""
+    """Outcome of an etcd request: it was definitely not executed."""
 
 
 class Unknown(LocalValue):
-    """Outcome of a request: the store may have executed it, or may still do so after the timeout (rule 8)."""
+    """Outcome of an etcd request: it may have been executed, or may still be after the timeout (rule 8)."""
 
 
 Outcome = Responded | NotExecuted | Unknown
 
 
 class RuleNote(LocalValue):
-    """A log entry for an applied rule of design §4: its number, the branch, the node concerned, and a short detail."""
+    """A log entry that says which numbered rule of the membership protocol (design §4) was applied, and how."""
 
     rule: int
     branch: str
@@ -67,7 +66,7 @@ class RuleNote(LocalValue):
 
 
 class StepContext(MutableState):
-    """Holds what one step reads, and collects its `requests`, `notes` and `deadlines`."""
+    """Inputs of one membership state-machine step, and the requests, log entries and timers it produces."""
 
     node: int
     timings: Timings
@@ -82,7 +81,7 @@ class StepContext(MutableState):
     lease_margin_s: float | None = None
     """If set, another step is due as soon as the sentinel reports that less than this time is left of the lease."""
     confirmed_ends: frozenset[tuple[int, str]] | None = None
-    """The incarnations that their own sentinels confirm as ended; None until first used."""
+    """Incarnations whose sentinels confirm that all resources have stopped; computed on first use."""
     wall_s: float = 0.0
     """The wall-clock time in seconds, recorded for display only."""
     stopped_at_s: float = 0.0
@@ -105,11 +104,11 @@ class StepContext(MutableState):
         return True
 
     def log_rule(self, rule: int, branch: str, node: int = 0, detail: str = "") -> None:
-        """Record that a rule of design §4 was applied."""
+        """Add a log entry that says that rule number `rule` of the membership protocol (design §4) was applied."""
         self.notes.append(RuleNote(rule, branch, node, detail))
 
     def suspicion_s(self, node: int) -> float:
-        """Return the suspicion time between this node and `node` (rule 5)."""
+        """Return how long the heartbeats of `node` may be missing before it is suspected to be down (rule 5)."""
         return self.timings.suspicion_s if self.paces is None else self.paces.of(node).suspicion_s
 
     def timings_with(self, node: int) -> Timings:
@@ -124,18 +123,15 @@ class StepContext(MutableState):
         return lease_times_of(record, self.timings.lease_times).declaration_wait_s
 
     def schedule(self, when: float) -> None:
-        """Schedule another step at the time `when`."""
+        """Schedule another step of the membership state machine at the time `when`."""
         self.deadlines.append(when)
 
     def heard(self, peer: Peer) -> Heard | None:
-        """Return what the sentinel knows about `peer` from its heartbeats, or None."""
+        """Return the state of `peer` according to its heartbeats; None if the sentinel reports none."""
         return next((heard for heard in self.report.heard if heard.peer == peer), None)
 
     def sentinel_confirmed(self, order_serial: int) -> bool:
-        """Return True if the sentinel has confirmed the order `order_serial` or a later one.
-
-        Serial 0 means that no order was sent yet.
-        """
+        """Return True if the sentinel has applied the daemon's order `order_serial` or a later one; False for 0."""
         return 0 < order_serial <= self.report.serial
 
     def has_confirmed_end(self, peer: Peer) -> bool:
@@ -164,10 +160,9 @@ class StepContext(MutableState):
         return self.wall_s - waited_s - (join_request.record.at_s - join_request.record.stopped_at_s)
 
     def common_stop_time(self) -> float:
-        """Return when the whole cluster lost its leases, if this node has just formed it again; otherwise 0.0.
+        """Return the wall-clock time at which all nodes lost their leases; 0.0 unless this node just re-formed.
 
-        This node was still recorded as up, so no coordinator has worked since its lease expired. The result is a
-        wall-clock time, as for `stop_time`.
+        This node was still recorded as up, so no coordinator has worked since its lease expired.
         """
         coordinator, own = self.view.coordinator, self.view.members.get(self.node)
         if coordinator is None or own is None or not coordinator.record.machine_kept_running:
@@ -176,37 +171,36 @@ class StepContext(MutableState):
         return own.record.stopped_at_s if coordinator.record.node == self.node and is_recent else 0.0
 
     def own_guard(self) -> tuple[Guard, ...]:
-        """Return the guard that makes a transaction fail if this node's member record changes.
+        """Return the guard that fails a transaction if this node's member record changes; empty if none is cached.
 
-        A late write then cannot commit after this node was suspected or declared down (rule 14). The result is empty if
-        the view has no member record of this node.
+        A late write then cannot commit after this node was suspected or declared down (rule 14).
         """
         me = self.view.members.get(self.node)
         return (Unchanged(keys.member(self.node), me.revision),) if me else ()
 
 
 def attestation_of(record: MemberRecord) -> Attestation | None:
-    """Return the attestation of a fence device or an operator that the suspected node is off, or None."""
+    """Return a fence device's or operator's confirmation that the suspected node is powered off, or None."""
     return record.suspicion.attestation if record.state == "up" and record.suspicion is not None else None
 
 
 def lease_times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
-    """Return the longest lease times on which the node of `record` may rely; `otherwise` if it records none."""
+    """Return the lease and self-fencing times in a node's member record; `otherwise` if it has none."""
     return LeaseTimes(record.lease_ms / 1000, record.ending_ms / 1000) if record.lease_ms else otherwise
 
 
 def with_lease_times(record: Timed, times: LeaseTimes) -> Timed:
-    """Return the record with these lease times."""
+    """Return a copy of a member record or join request with the given lease and self-fencing times."""
     return replace(record, lease_ms=round(times.lease_s * 1000), ending_ms=round(times.ending_s * 1000))
 
 
 def put_member(record: MemberRecord) -> Put:
-    """Return the write of a member record."""
+    """Return the etcd put operation that stores a node's member record."""
     return Put(keys.member(record.node), encode(record))
 
 
 def put_coordinator(node: int, epoch: int, *, machine_kept_running: bool = False) -> Put:
-    """Return the write of the coordinator record."""
+    """Return the etcd put operation that records `node` as the coordinator of `epoch`."""
     return Put(
         keys.COORDINATOR, encode(CoordinatorRecord(node=node, epoch=epoch, machine_kept_running=machine_kept_running))
     )

@@ -16,9 +16,9 @@ IDLE_TIMEOUT_S: Final = 60.0
 With its incarnation, the node can still acknowledge the coordinator, so that the others can resume without the store
 (rule 4)."""
 SETTLING_TIMEOUT_S: Final = 2.0
-"""Seconds in which the kernel must report that everything is frozen or dead. Otherwise the incarnation ends.
+"""Seconds in which the kernel must report all resources as frozen or dead, or the incarnation ends.
 
-This time may be longer than G. Once the freeze is requested, a process runs no code of its own, as after SIGKILL.
+This may exceed the self-fencing time. Once the freeze is requested, a process runs no user code, as after SIGKILL.
 But the kernel reports this only when the process has left its system call, and a database can wait long for its
 disk."""
 
@@ -41,26 +41,23 @@ class Suspension:
 
     @staticmethod
     def begin(limits: SuspendLimitsByGroup, since: float, now: float) -> Suspension | None:
-        """Return the suspension of a node with these groups.
-
-        Return None if it has groups and none allows suspension.
-        """
+        """Create the suspension state after lease expiry; None if the node has groups but none may be frozen."""
         groups = frozenset(group for group, timeout_s in limits.items() if timeout_s > 0.0)
         return Suspension(since, groups, not limits, now + SETTLING_TIMEOUT_S) if groups or not limits else None
 
     def deadline(self, limits: SuspendLimitsByGroup) -> float:
-        """Return when the next group must be killed, or the whole incarnation must end."""
+        """Return when the next frozen group reaches its time limit, or the suspension as a whole times out."""
         first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_TIMEOUT_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
     def groups_within_limit(self, limits: SuspendLimitsByGroup, now: float) -> frozenset[str]:
-        """Return the frozen groups that have not reached their limit."""
+        """Return the frozen groups that have not yet reached their maximum suspension time."""
         return frozenset(group for group in self.groups if now < self.since + limits.get(group, 0.0))
 
     def reduced_to(self, groups: frozenset[str], now: float) -> Suspension:
-        """Return the suspension in which all groups except these are being killed."""
+        """Return a copy in which only `groups` stay frozen, and the other groups are being killed."""
         return replace(self, groups=groups, settle_by=self.settle_by or now + SETTLING_TIMEOUT_S)
 
     def is_over(self, now: float) -> bool:
-        """Return True if nothing is left for which the node could wait."""
+        """Return True if no frozen group is left, and a node that had no groups has reached its idle timeout."""
         return not self.groups and (not self.is_idle or now >= self.since + IDLE_TIMEOUT_S)

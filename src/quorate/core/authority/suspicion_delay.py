@@ -1,9 +1,7 @@
-"""Delay the suspicion of nodes whose links return late after an outage of all networks (design §4 rule 16).
+"""Delay suspecting nodes whose links return late after an outage of all networks (design §4 rule 16).
 
 After a switch restarts, its ports come up one by one. The first nodes with a majority would take over the groups of the
-last ones, which are only suspended and would resume a moment later.
-
-No proof depends on this module: it only delays suspicions.
+last ones, which are only suspended and would resume a moment later. Safety does not depend on this delay.
 """
 
 from __future__ import annotations
@@ -19,35 +17,34 @@ MAX_SUSPICION_DELAY_S: Final = 10.0
 ADMISSION_READ_S: Final = 5.0
 """The time within which a healthy node reads its own admission, in seconds."""
 SUSPENDED_SUSPICIONS: Final = 2
-"""A node that is heard but stays suspended counts as silent after this many suspicion times.
+"""How long a reachable node may stay suspended before it is treated as failed, in suspicion timeouts.
 
-A working coordinator would have renewed its lease with the first acknowledgement. The same time applies to a node
-that has permanently lost its lease and does not finish stopping its resources. Otherwise their groups would never
-fail over."""
+A working coordinator would have renewed its lease with the first acknowledgement. The same applies to a node that
+has permanently lost its lease and never finishes stopping its resources. Otherwise their groups would never fail
+over."""
 
 
 class SuspicionDelay:
-    """Decides which peers count as silent, for one node."""
+    """Decides which peers are treated as unreachable, with a grace period after a network outage."""
 
     def __init__(self) -> None:
         self.awaited: frozenset[int] = frozenset()
-        """The silent nodes that this node must not suspect or fence yet."""
+        """The unreachable nodes that this node must not suspect or fence yet."""
         self._lapsed_at = 0.0
-        """When the last lease of this node expired."""
         self._back_at: float | None = None
         """When this node regained a lease or access to the store; None if it still has neither."""
         self._missed: dict[int, str] = {}
-        """The nodes that were silent since the lease expired, each with its boot id."""
+        """Boot id of each node that has been unreachable since this node's lease expired."""
         self._paused = False
         self._until: dict[Peer, float] = {}
-        """When the delay for each peer ends. The entry stays until the peer works again, so it gets only one delay."""
+        """End of each peer's grace period. The entry stays until the peer recovers, so it gets only one."""
         self._suspended_since: dict[Peer, float] = {}
         self._revoked_since: dict[Peer, float] = {}
         self._seen_up: set[Peer] | None = None
-        """The peers that were heard as up, or were admitted before this daemon started."""
+        """The peers whose heartbeats said that they are up, or that were admitted before this daemon started."""
 
     def silent_peers(self, context: StepContext) -> frozenset[Peer]:
-        """Return the monitored peers that count as silent now. Call this in every step."""
+        """Return the monitored peers to treat as unreachable now. Call this in every membership step."""
         report, now = context.report, context.now
         self._follow_own_lapse(context)
         suspended = [one.peer for one in report.heard if one.suspended and not one.silent]
@@ -89,9 +86,9 @@ class SuspicionDelay:
                 context.schedule(due)
 
     def _follow_own_lapse(self, context: StepContext) -> None:
-        """Begin the delay if this node has regained its majority because other nodes are heard again.
+        """Begin the grace period if this node has regained quorum because other nodes are reachable again.
 
-        If a witness or the quorum storage has replaced a silent node, no peer is heard again, and there is no delay.
+        If a witness or the quorum storage has replaced a lost node's vote instead, there is no grace period.
         """
         report, now = context.report, context.now
         # How late the ports of a switch return does not depend on the lease. So a long lease counts as the profile's.
@@ -123,7 +120,6 @@ class SuspicionDelay:
 
     @staticmethod
     def _is_missing(peer: Peer, context: StepContext) -> bool:
-        """Return True if a peer is recorded as up, has not resumed, and nothing shows that it has ended."""
         known = context.view.members.get(peer.node)
         if known is None or known.record.state != "up" or peer_of(known.record) != peer:
             return False
@@ -132,5 +128,4 @@ class SuspicionDelay:
 
 
 def _newest(heard: tuple[Heard, ...]) -> list[Heard]:
-    """Return, for each node, the entry of the incarnation that was heard last."""
     return list({one.peer.node: one for one in sorted(heard, key=lambda one: one.at)}.values())

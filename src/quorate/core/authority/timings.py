@@ -1,8 +1,8 @@
-"""Define the timings of a cluster, and every value derived from them, with its formula (design §4).
+"""Define a cluster's heartbeat, lease and etcd timings, and the values derived from them (design §4).
 
-All values in this module are seconds. Users see milliseconds (`docs/reference/timings.md`). Every pair of nodes may
-have its own heartbeat interval and suspicion time S. The lease time L, and the time G for stopping resources, differ
-between nodes only while they are being changed (rule 17).
+All values are seconds; users see milliseconds (`docs/reference/timings.md`). The heartbeat interval and the suspicion
+timeout (S) can differ for each pair of nodes. The lease duration (L) and the self-fencing time (G) differ between nodes
+only while they are being changed (rule 17).
 """
 
 from __future__ import annotations
@@ -11,52 +11,53 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 CLOCK_RATE_BOUND = 0.01
-"""ρ: the maximum clock drift (relative error of a clock's rate) that the proofs allow for."""
+"""Maximum relative clock drift that the lease protocol tolerates (ρ in design §4)."""
 FREEZING_FRACTION = 0.25
-"""The fraction of G in which the sentinel may freeze the resource hosts. After it, they stop their resources."""
+"""Fraction of the self-fencing time in which resource hosts may be frozen. Later, they stop resources."""
 ENDING_FRACTION = 0.75
-"""The fraction of G after which a process that has not stopped or frozen its resources is killed with them."""
+"""Fraction of the self-fencing time after which a process is killed if its resources are still active."""
 MAX_LEASE_S = 120.0
 SUSPICIONS_PER_LEASE = 5
-"""If the lease is longer than that of the profile, the suspicion time is at least the lease divided by this number."""
+"""With a lease longer than the profile's, the suspicion timeout is at least the lease divided by this."""
 
 
 class LeaseTimes(NamedTuple):
-    """The lease time L of one node, and the time G in which it stops its resources after the lease expires."""
+    """A node's lease duration, and its self-fencing time: how long it may take to stop resources after expiry."""
 
     lease_s: float
     ending_s: float
 
     @property
     def declaration_wait_s(self) -> float:
-        """(L + G)(1 + ρ)/(1 − ρ): how long a node must be suspected before it is declared down (rule 7).
+        """Seconds for which a node must be suspected before it is declared down (rule 7).
 
-        By then its lease has expired and its resources are stopped or frozen. The declaring node measures this time on
-        its own clock, so the factor covers a fast clock there and a slow one on the suspected node.
+        By then its lease has expired and its resources are stopped or frozen. The drift factor covers a fast clock on
+        the declaring node and a slow one on the suspected node.
         """
         return (self.lease_s + self.ending_s) * (1 + CLOCK_RATE_BOUND) / (1 - CLOCK_RATE_BOUND)
 
     def longest(self, other: LeaseTimes) -> LeaseTimes:
-        """Return the longer lease time and the longer stop time of the two."""
+        """Return the longer lease duration and the longer self-fencing time of `self` and `other`."""
         return LeaseTimes(max(self.lease_s, other.lease_s), max(self.ending_s, other.ending_s))
 
     def covers(self, other: LeaseTimes) -> bool:
-        """Return True if neither time of `other` is longer."""
+        """Return True if both the lease duration and the self-fencing time are at least those of `other`."""
         return self.longest(other) == self
 
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatTiming:
-    """How often two nodes exchange heartbeats, and after how much silence one suspects the other."""
+    """The heartbeat interval between two nodes, and the timeout after which one suspects the other to be down."""
 
     heartbeat_s: float
     suspicion_s: float
 
     @property
     def path_timeout_s(self) -> float:
-        """min(S / 2, 2.5 x heartbeat): after this silence on a path, connections move to another that works.
+        """Seconds without heartbeats on one network path after which connections move to another path.
 
-        A long lease lengthens S, so that a node is suspected later. That is no reason to stay on a dead network.
+        It is capped at 2.5 heartbeats: a long lease lengthens the suspicion timeout, but that is no reason to stay on a
+        dead network.
         """
         return min(self.suspicion_s / 2, 2.5 * self.heartbeat_s)
 
@@ -102,17 +103,17 @@ class Timings:
 
     @property
     def lease_times(self) -> LeaseTimes:
-        """The lease time L and the stop time G of these timings."""
+        """The lease duration, and the time within which resources must stop after the lease expires."""
         return LeaseTimes(self.lease_s, self.ending_s)
 
     @property
     def profile_lease_s(self) -> float:
-        """The lease time without the setting `lease_ms`. No setting changes the election time of a profile."""
+        """The timing profile's lease duration, ignoring a `lease_ms` override (found by etcd election timeout)."""
         same = (one.lease_s for one in PROFILES.values() if one.store_election_s == self.store_election_s)
         return next(same, self.lease_s)
 
     def with_lease(self, times: LeaseTimes) -> Timings:
-        """Return the same timings with another lease time and stop time."""
+        """Return a copy with the lease duration and the self-fencing time of `times`."""
         return self if times == self.lease_times else replace(self, lease_s=times.lease_s, ending_s=times.ending_s)
 
     @property
@@ -122,9 +123,10 @@ class Timings:
 
     @property
     def renew_margin_s(self) -> float:
-        """The lease is renewed through the store when less than this time is left (rule 3).
+        """Remaining lease time below which the daemon renews the lease through etcd (rule 3).
 
-        That happens only if acknowledgements are missing, or cannot replace the store, as on a node that is alone.
+        That happens only if heartbeat acknowledgements are missing, or cannot replace etcd, as on the only node that is
+        up.
         """
         return self.renew_margin_with(self.heartbeat_s)
 
@@ -134,29 +136,29 @@ class Timings:
 
     @property
     def progress_interval_s(self) -> float:
-        """min(250 ms, lease / 5): how often an idle daemon sends a keepalive to the sentinel.
+        """Interval at which an idle daemon sends a keepalive to the sentinel.
 
-        The sentinel responds with a report, so the daemon always knows a lease that is still valid for a while.
+        The sentinel responds with a report, so the lease expiry time that the daemon has is never stale.
         """
         return min(0.25, self.lease_s / 5)
 
     @property
     def store_read_timeout_s(self) -> float:
-        """Election + 30 ms: the timeout of one read from the store.
+        """Timeout of one etcd read: slightly more than the etcd election timeout.
 
         A request is lost if an etcd member forwarded it to a leader that then died. It must be retried while the lease
-        is still valid. A lease of at least 4 elections + heartbeat + 100 ms leaves time for that.
+        is still valid. `min_lease_s` leaves time for that.
         """
         return self.store_election_s + 0.03
 
     @property
     def store_commit_timeout_s(self) -> float:
-        """1.2 x election + 20 ms: the timeout after which a transaction's outcome counts as unknown (rule 8)."""
+        """Timeout of an etcd transaction, after which its outcome is treated as unknown (rule 8)."""
         return 1.2 * self.store_election_s + 0.02
 
     @property
     def connect_timeout_s(self) -> float:
-        """max(250 ms, 0.9 x election): the timeout for connecting to an etcd member, including the TLS handshake.
+        """Timeout for connecting to an etcd member, including the TLS handshake.
 
         It is shorter than the read timeout, so that an unreachable member leaves time to try the next one.
         """
@@ -164,15 +166,15 @@ class Timings:
 
     @property
     def takeover_bound_s(self) -> float:
-        """max(suspicion time, 2 x election) + declaration wait: the published takeover bound (design §4).
+        """Upper bound on the time from a node's failure until it is declared down (design §4).
 
-        It excludes the time for writes to the store and for starting the groups.
+        It excludes the time for etcd writes and for starting the groups.
         """
         return max(self.suspicion_s, 2 * self.store_election_s) + self.declaration_wait_s
 
     @property
     def min_lease_s(self) -> float:
-        """4 x election + heartbeat + 100 ms: with a shorter lease, healthy resources would stop during elections."""
+        """The shortest safe lease. With a shorter one, healthy resources would stop during etcd elections."""
         return 4 * self.store_election_s + self.heartbeat_s + 0.1
 
     def problems(self) -> tuple[str, ...]:

@@ -1,1 +1,1 @@
-"""Decide if a node is fit to run a group: its checks, labels, resource types and units."""
+"""Decide whether a node is eligible to run a group: its node checks, labels, resource types and units."""

@@ -1,6 +1,7 @@
-"""Turn the attempts of one check on one node into a result, and decide when to publish it (decision 0252).
+"""Debounce the runs of a node check (such as a gateway ping), and decide when to publish its result.
 
-A node writes its result only if the state has changed, or if a group on another node waits for a new attempt.
+A node writes its result only if the state has changed, or if a group on another node waits for a new run (decision
+0252).
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from quorate.model.cluster.checks import CheckReport, CheckSpec, CheckState
 
 
 class CheckEvaluator:
-    """Evaluates one check, for one incarnation of a node and one version of the check's settings."""
+    """Derives the state of one node check (such as a gateway ping) from its successive runs on this node."""
 
     def __init__(self, view: ClusterView, spec: CheckSpec, node: int, incarnation: str) -> None:
         self._view, self._spec, self._node, self._incarnation = view, spec, node, incarnation
@@ -23,7 +24,7 @@ class CheckEvaluator:
         self._began_at_revision = 0
 
     def needs_recheck(self) -> bool:
-        """Return True if an attempt is due now, because the check has failed on another node since the last one."""
+        """Return True if the node check should run now, because it has failed on another node since its last run."""
         passes = self._result is not None and self._result.state == "passed"
         return passes and self._newest_failure() > self._began_at_revision
 
@@ -32,7 +33,7 @@ class CheckEvaluator:
         self._began_at_revision = self._view.position.revision
 
     def end_attempt(self, problem: str, now_s: float, wall_s: float) -> None:
-        """Record the result of the attempt. `problem` is empty on success."""
+        """Record the outcome of one run of the node check. `problem` is empty on success."""
         self._failures = self._failures + 1 if problem else 0
         self._good_since_s = None if problem else now_s if self._good_since_s is None else self._good_since_s
         last, state = self._result, self._state(now_s)
@@ -56,7 +57,7 @@ class CheckEvaluator:
         return "passed" if has_passed else "recovering"
 
     def report_to_write(self) -> CheckReport | None:
-        """Return the result if it must be written to the store now; otherwise None."""
+        """Return the node check's result if it must be written to etcd now; otherwise None."""
         own, known = self._result, check_report(self._view, self._spec.name, self._node)
         if own is None or known is None or known.record.state != own.state:
             return own
@@ -66,7 +67,6 @@ class CheckEvaluator:
         return own if own.tried_at_revision >= asked > told or told > own.tried_at_revision == 0 else None
 
     def _newest_failure(self) -> int:
-        """Return the revision of the newest failed result of another node; 0 if there is none."""
         name = self._spec.name
         failed = (
             node

@@ -12,7 +12,7 @@ from quorate.model.resources.workload import GroupSpec, Reason
 
 
 def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reason | None:
-    """Return a reason with the first of these labels that the node lacks; None if it has all."""
+    """Return a reason that names the first of `labels` that the node lacks; None if it has all."""
     known = view.nodes.get(node)
     current = {label.casefold() for label in known.record.labels} if known is not None else set[str]()
     lacking = next((label for label in labels if label.casefold() not in current), None)
@@ -20,7 +20,7 @@ def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reas
 
 
 def check_report(view: ClusterView, check: str, node: int) -> Versioned[CheckReport] | None:
-    """Return the check result of a node that is up; None without one for its current incarnation and settings."""
+    """Return a live node's result for a node check; None if there is none, or it is stale."""
     spec, member = view.checks.get(check.casefold()), view.authority.members.get(node)
     known = view.check_reports.get(check.casefold(), {}).get(node)
     if spec is None or member is None or known is None or known.revision < spec.revision:
@@ -29,13 +29,13 @@ def check_report(view: ClusterView, check: str, node: int) -> Versioned[CheckRep
 
 
 def failed_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Versioned[CheckReport]]:
-    """Return the results of those checks of the group that have failed on the node, by check."""
+    """Return the failed results on `node` of the node checks that the group requires, by check name."""
     found = ((check, check_report(view, check, node)) for check in group.needs_checks)
     return {check: known for check, known in found if known is not None and known.record.state == "failed"}
 
 
 def check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
-    """Return the worst reason why the node does not pass all checks of the group; None if it passes all."""
+    """Return the most severe reason why `node` does not pass the group's node checks; None if it passes all."""
     return max(_obstacles(view, group, node), key=lambda reason: reason.code == "check_failed", default=None)
 
 
@@ -55,9 +55,9 @@ def _obstacles(view: ClusterView, group: GroupSpec, node: int) -> list[Reason]:
 def checks_fixed_by_move(
     view: ClusterView, group: GroupSpec, node: int, other: int, *, recovering: bool = False
 ) -> list[Reason]:
-    """Return the failed checks of `node` that `other` passes; empty if `other` is worse in any check.
+    """Return the node checks that fail on `node` but pass on `other`; empty if `other` is worse in any check.
 
-    With `recovering`, a check of `node` counts as failed until it has passed again.
+    With `recovering`, a check that is still recovering on `node` is treated as failed.
     """
     codes = {"check_failed", "check_recovering"} if recovering else {"check_failed"}
     failed = {one.subject: one for one in _obstacles(view, group, node) if one.code in codes}
@@ -66,15 +66,16 @@ def checks_fixed_by_move(
 
 
 def is_confirmed(view: ClusterView, gain: Reason, other: int) -> bool:
-    """Return True if the check has succeeded on `other` after that node saw the failure."""
+    """Return True if the node check named in `gain` passed on `other` after `other` saw it fail elsewhere."""
     failed, passed = (check_report(view, gain.subject, node) for node in (gain.node, other))
     return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 
 
 def check_rank(view: ClusterView, group: GroupSpec, node: int) -> int:
-    """Return 2 for each check of the group that has failed on the node, plus 1 if another one has not passed.
+    """Return a node's placement penalty: 2 per failed node check of the group, plus 1 if any is still pending.
 
-    A node without a result keeps its groups. Otherwise the first node that reports after a cold start would get all.
+    A missing result does not penalize the current owner, or the first node to report after a cold start would get all
+    groups.
     """
     codes, known = [one.code for one in _obstacles(view, group, node)], view.assignments.get(group.id)
     is_owner = known is not None and known.record.owner == node
@@ -84,6 +85,6 @@ def check_rank(view: ClusterView, group: GroupSpec, node: int) -> int:
 
 
 def groups_that_need(view: ClusterView, check: str) -> tuple[str, ...]:
-    """Return the names of the groups that need a check, sorted."""
+    """Return the sorted names of the groups that require the node check `check`."""
     specs = (known.record for known in view.stored_groups.values())
     return tuple(sorted({one.name for one in specs if check.casefold() in map(str.casefold, one.needs_checks)}))

@@ -13,13 +13,13 @@ from quorate.model.resources.workload import Reason, ResourceSpec
 
 
 def types_to_check(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[str, ...]:
-    """Return the types of these resources that at least one node may be unable to use. Usually, these are none."""
+    """Return those resource types of `members` that some node may lack: custom or reported unusable ones."""
     missing = {name for known in view.types.values() for name in known.record.unusable} | view.registered_types.keys()
     return tuple(spec.type for spec in members if spec.type in missing) if missing else ()
 
 
 def missing_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
-    """Return a reason with the first type that the node cannot use. Return None if the node can use all."""
+    """Return a reason that names the first of the resource `types` that the node cannot use, or None."""
     unusable = type_report(view, node).unusable
     return next(
         (Reason(code="type_missing", node=node, subject=one, detail=unusable[one]) for one in types if one in unusable),
@@ -28,7 +28,7 @@ def missing_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason |
 
 
 def awaited_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
-    """Return a reason with the first registered type of which the node has reported no version yet, or None.
+    """Return a reason if the node has not yet reported on one of the registered custom `types`; else None.
 
     This lasts only a moment after the node has joined or come back, so the node can still have data of the type.
     """
@@ -51,7 +51,7 @@ def has_type_somewhere(view: ClusterView, name: str) -> bool:
 
 
 def different_versions(view: ClusterView) -> dict[str, str]:
-    """Return the types with different versions on the nodes that are up, each with a text that names the versions."""
+    """Return the resource types whose versions differ between live nodes, each with a list of versions as text."""
     found: dict[str, dict[str, list[str]]] = {}
     for node in sorted(view.types.keys() & view.authority.up() & view.nodes.keys()):
         for name, version in view.types[node].record.versions.items():

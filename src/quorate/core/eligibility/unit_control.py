@@ -1,4 +1,4 @@
-"""Decide if a node may run the systemd units of a group, by what all nodes report about these units (decision 0162)."""
+"""Decide from all nodes' reports whether a node may run a group's systemd units (decision 0162)."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
 def units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
-    """Return the systemd units of these resources."""
+    """Return the names of the systemd units that the resources `members` run."""
     return tuple(unit for spec in members if (unit := unit_of(spec.type)))
 
 
 def missing_unit(view: ClusterView, node: int, units: Iterable[str]) -> Reason | None:
-    """Return a reason with the first unit that the node reports as missing. Return None if it reports none."""
+    """Return a reason that names the first of the systemd `units` that is missing or unusable on `node`, or None."""
     known = view.units.get(node)
     unit = next((one for one in units if known is not None and known.record.units.get(one) == "missing"), None)
     if known is None or unit is None:
@@ -27,17 +27,17 @@ def missing_unit(view: ClusterView, node: int, units: Iterable[str]) -> Reason |
 
 
 def why_stop_is_needed(view: ClusterView, spec: ResourceSpec) -> str:
-    """Return why killing the processes of a resource's unit is not enough, as any node reports it; empty if it is."""
+    """Return why a resource's systemd unit needs a proper stop, not just a kill; empty if a kill is enough."""
     unit = unit_of(spec.type)
     reports = view.units.values() if unit else ()
     return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")
 
 
 def uncontrolled_unit(view: ClusterView, assignment: Assignment, units: Iterable[str]) -> Reason | None:
-    """Return a reason with the first unit that might still run outside the cluster on a node that is up.
+    """Return a reason if one of the systemd `units` may still run outside the cluster on a live node; else None.
 
-    Return None if the owner may start all units. On the owner itself, a unit may still run: its resource host then
-    handles it as `already_running_action` says. The unit of a clone instance may run on every other node.
+    On the owner, a unit may already run: its resource host handles it according to `already_running_action`. The unit
+    of a clone instance may run on every other node.
     """
     owner = assignment.owner
     for unit in units:

@@ -1,7 +1,7 @@
-"""Explain how and when a group came to its node.
+"""Explain why and when a group was placed on its current node.
 
-An assignment keeps the reasons from the moment when it was made. Many of them no longer hold, so this module reports
-them in the past tense. It gives the time of an event only if a record has the time of that very event.
+A group's assignment record keeps the reasons from the moment when it was written. Many no longer apply, so they are
+reported in the past tense. The time of an event is given only if it was recorded.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import Assignment, Reason
 
 _LOSSES: Final = {"released": "was stopped", "evicted": "was evicted", "replaced": "restarted"}
-"""What happened to a lost owner, by proof. Any other proof means that it failed."""
+"""How to describe the loss of a node, by the kind of evidence that it stopped. The default is "failed"."""
 _DEPARTURES: Final = {
     "node_draining": "was drained",
     "node_stopping": "was stopped",
@@ -35,11 +35,11 @@ class Arrival(LocalValue):
     error: str
     """The error that drove the group from its previous node; empty if there was none."""
     reasons: tuple[Reason, ...]
-    """The other reasons of the assignment, which `clause` does not cover."""
+    """The other reasons in the group's assignment record, which `clause` does not cover."""
 
 
 def arrival_of(view: ClusterView, current: Assignment, when: Callable[[float], str]) -> Arrival:
-    """Return why the group has this assignment. `when` formats a wall-clock time."""
+    """Return why the group was assigned to its current node. `when` formats a wall-clock time."""
     reasons = tuple(reason for reason in dict.fromkeys(current.reasons) if reason.code not in _UNINFORMATIVE)
     plain = f"because {cause_sentence(current.cause)}" if current.cause else ""
     if current.cause == "created":
@@ -63,7 +63,6 @@ def arrival_of(view: ClusterView, current: Assignment, when: Callable[[float], s
 
 
 def _event(view: ClusterView, current: Assignment, first: Reason, when: Callable[[float], str]) -> str:
-    """Return the event that the first reason of the assignment stands for; empty if it stands for none."""
     name = node_name(view, first.node)
     match current.cause, first.code:
         case "node_lost", "owner_lost":
@@ -85,7 +84,7 @@ def _event(view: ClusterView, current: Assignment, first: Reason, when: Callable
 
 
 def down_since_s(member: MemberRecord) -> float:
-    """Return when a node that is down was stopped or failed. The cluster may have declared it down much later."""
+    """Return the wall-clock time at which a node stopped or failed. It may have been declared down much later."""
     return member.at_s if member.proof == "released" else member.stopped_at_s or member.at_s
 
 
@@ -107,7 +106,6 @@ def _lost_at_s(view: ClusterView, current: Assignment, node: int) -> float:
 
 
 def _failed_at_s(view: ClusterView, current: Assignment, node: int, resource: str) -> float:
-    """Return when the resource with this name last failed on the node before the assignment; 0.0 if that is unknown."""
     known, members = view.facts.get((node, current.group)), view.resources_of.get(current.group, {})
     statuses = known.record.resources.items() if known is not None else ()
     return _before(

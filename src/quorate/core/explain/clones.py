@@ -23,13 +23,13 @@ class NodeInstance(LocalValue):
     copy: str
     """The id of the instance; empty if the node has none."""
     why: str
-    """Why no instance works there, or why the instance should stop; empty if all is well."""
+    """Why the node has no working instance, or why its instance should stop; empty if the instance is healthy."""
     is_missing: bool
     """True if an instance should work there and does not, although neither it nor its node was stopped."""
 
 
 class CloneSummary(LocalValue):
-    """Where the instances of a cloned group work."""
+    """The state of a cloned group's instances on all nodes."""
 
     working: tuple[int, ...]
     wanted: int
@@ -38,7 +38,7 @@ class CloneSummary(LocalValue):
 
     @property
     def place(self) -> str:
-        """Where the group works, such as "2 of 3 nodes"."""
+        """The number of nodes with a working instance, as text such as "2 of 3 nodes"."""
         count = len(self.working)
         return pluralize(count, "node") if count >= self.wanted else f"{count} of {pluralize(self.wanted, 'node')}"
 
@@ -73,14 +73,13 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
 
 
 def _is_broken(view: ClusterView, instance: str) -> bool:
-    """Return True if an instance does not work, and is not just starting or stopping."""
     health, status = instance_health(view, instance), view.group_status(view.assignments[instance].record)
     reports = status.resources.values() if status is not None and health != "works" else ()
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 
 
 def withdrawal_text(view: ClusterView, name: str, why: Reason) -> str:
-    """Return why an instance keeps a resource offline."""
+    """Describe why an instance of a cloned group keeps its resource `name` offline."""
     return f"resource {name} is withdrawn: {format_reason(view, why)}"
 
 

@@ -33,7 +33,7 @@ def eligible_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
 
 
 def remaining_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
-    """Return the replicas that count now, and will still count after the pending user requests are executed."""
+    """Return the nodes that count toward `required_standbys` now, and still will after pending user requests."""
     return eligible_standbys(view, spec) & healthy_replicas(view, spec)
 
 
@@ -47,14 +47,14 @@ def missing_standbys_after_move(view: ClusterView, spec: ResourceSpec, target: i
 
 
 def missing_standbys(view: ClusterView, spec: ResourceSpec, without: int = 0) -> int:
-    """Return how many standbys a running primary lacks for its commits, not counting the node `without`."""
+    """Return how many more standbys a running primary needs to accept commits. The node `without` is not counted."""
     if not spec.required_standbys or not is_primary_running(view, spec):
         return 0
     return max(spec.required_standbys - len(eligible_standbys(view, spec) - {without}), 0)
 
 
 def blocked_commits(view: ClusterView, spec: ResourceSpec) -> BlockedCommits | None:
-    """Return why the commits of a resource block; None if they do not."""
+    """Return why commits on a replicated resource are blocked, with remedies; None if they are not blocked."""
     if not missing_standbys(view, spec):
         return None
     counting, up = eligible_standbys(view, spec), view.authority.up()

@@ -74,7 +74,7 @@ class NodeRank(LocalValue):
 
 
 class Explanation(LocalValue):
-    """Explains in sentences why one group is on its node, and why it runs or does not run."""
+    """A human-readable explanation of why a group is on its node, and why it runs or does not run."""
 
     group: str
     owner: int
@@ -82,7 +82,7 @@ class Explanation(LocalValue):
     running: bool
     """True if all resources of the group that should be online are online."""
     arrival: str
-    """How the group came to its node, as a clause that can follow "web runs on n1, ". Empty if it has no node."""
+    """Why the group was placed on its node, as a clause that can follow "web runs on n1, ". Empty without a node."""
     equally_good: tuple[str, ...]
     """The other nodes that would be as good as the owner, if no node is better."""
     why_here: tuple[str, ...]
@@ -95,13 +95,13 @@ class Explanation(LocalValue):
     """What prevents the coordinator or the owner from bringing the group into its desired state."""
     what_would_help: tuple[str, ...]
     resource_steps: Mapping[str, tuple[str, ...]]
-    """For each sentence in `why_not_running` about one resource: what would help this resource."""
+    """The remedies for each sentence in `why_not_running` that is about a single resource."""
     nodes: tuple[NodeRank, ...]
     embedded_failures: tuple[str, ...] = ()
-    """What has failed inside resources that keep running."""
+    """Failures that resources report about their components while they keep running."""
 
     def causes(self) -> tuple[str, ...]:
-        """Return `why_not_running` without the mere consequences of a resource's failure."""
+        """Return the root causes in `why_not_running`, omitting resources that only wait for a failed one."""
         if not any(self.resource_steps.values()):
             return self.why_not_running
         return tuple(why for why in self.why_not_running if self.remedies_for(why) or why not in self.resource_steps)
@@ -170,7 +170,6 @@ def _embedded_failures(view: ClusterView, group: str, owner: int) -> tuple[str, 
 
 
 def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: DecisionTime) -> Explanation:
-    """Explain a cloned group by what is wrong with the instances that should work."""
     found, state = describe_instances(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
     lacking = [one for one in found.nodes if one.is_missing or not found.working]
     causes, steps = (
@@ -213,7 +212,6 @@ def _unique(*steps: str) -> tuple[str, ...]:
 def _why_here(
     view: ClusterView, group: GroupSpec, assignment: Assignment, arrival: Arrival, nodes: tuple[NodeRank, ...]
 ) -> tuple[str, ...]:
-    """Return what the arrival leaves out: the error, the choice of the node, and why the group does not go back."""
     known = {one.reason for one in nodes if not one.owner} | {Reason(code="node_down", node=assignment.former)}
     earlier = "; ".join(format_past_reason(view, reason) for reason in arrival.reasons if reason not in known)
     return _unique(
@@ -227,14 +225,12 @@ def _why_here(
 
 
 def _steps_to_leave(placement_state: PlacementState, group: GroupSpec, assignment: Assignment) -> list[str]:
-    """Return what would let another node take a running group, if the group should leave its node and cannot."""
     intent = placement_state.view.node_intent(assignment.owner)
     must_leave = intent.drain or intent.stopping or intent.eviction is not None
     return steps_to_move_away(placement_state, group, assignment.owner) if must_leave else []
 
 
 def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
-    """Describe what has happened to a group whose owner has no lease."""
     if group.id in view.suspended_groups:
         return (
             "it resumes when its node has a lease again; it is killed if another node takes it over, or after "
@@ -251,10 +247,10 @@ def _obstacles(
     resource_steps: dict[str, tuple[str, ...]],
     parts: dict[str, tuple[str, ...]],
 ) -> tuple[list[str], list[str]]:
-    """Return what prevents the whole group from being online, and what would help.
+    """Return what prevents the whole group from being online, and the remedies.
 
-    For each sentence about one resource, `resource_steps` gets what would help this resource. `parts` gets
-    the statements of which this sentence consists, or none if the resource merely waits.
+    For each sentence about a single resource, fills `resource_steps` with its remedies, and `parts` with its clauses
+    (none if the resource is only waiting).
     """
     view, name = placement_state.view, group.name
     if not view.resources_of.get(group.id):
@@ -308,7 +304,6 @@ def _obstacles(
 def _explain_down_owner(
     placement_state: PlacementState, group: GroupSpec, assignment: Assignment, sentences: list[str], remedies: list[str]
 ) -> None:
-    """Add why no other node has taken over from an owner that is down."""
     view, name = placement_state.view, group.name
     owner = node_name(view, assignment.owner)
     sentences.append(f"its node {owner} is down")
@@ -338,7 +333,6 @@ def _explain_resources(
     resource_steps: dict[str, tuple[str, ...]],
     parts: dict[str, tuple[str, ...]],
 ) -> None:
-    """Add why resources are not online, although the owner is up and should run the group."""
     view, name = placement_state.view, group.name
     owner = node_name(view, assignment.owner)
     intent = view.intent(group.id)
@@ -382,7 +376,6 @@ def _explain_replicas(
     *,
     of_owner: bool,
 ) -> None:
-    """Explain the problem of the owner's replica, or the problems of all other replicas."""
     for spec in view.resources_of.get(group.id, {}).values():
         if of_owner and (waiting := blocked_commits(view, spec)) is not None:
             sentences.append(f"its commits wait: {waiting.why}")
@@ -395,7 +388,6 @@ def _explain_replicas(
 
 
 def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
-    """Return what would help if the owner lacks something that the group needs."""
     why = placement_violation(placement_state, group, owner)
     if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner", "label_missing"}:
         return []
@@ -406,7 +398,6 @@ def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, ow
 def _explain_hold(
     placement_state: PlacementState, group: GroupSpec, assignment: Assignment, sentences: list[str], remedies: list[str]
 ) -> tuple[list[str], list[str]]:
-    """Explain why a group is on hold, and what would end the hold."""
     if is_clone_instance(group.id):
         ends = [format_reason(placement_state.view, one) for one in assignment.reasons]
         return [*sentences, *ends], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
@@ -426,7 +417,6 @@ def _explain_failed_stops(
     remedies: list[str],
     resource_steps: dict[str, tuple[str, ...]],
 ) -> None:
-    """Explain which resources do not stop, so that the group can neither move nor start again."""
     if assignment is None:
         return
     status, owner = view.group_status(assignment), shlex.quote(node_name(view, assignment.owner))
@@ -461,7 +451,6 @@ def _explain_resource(
     *,
     movable: bool,
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the statements that say why a resource is not online, and what would help."""
     own = shlex.quote(view.resource_name(view.resources[stored_id(resource.id)].record))
     if not should_be_online(resource, view.intent(group.id)):
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
@@ -527,7 +516,6 @@ def _explain_failover_limit(
     remedies: list[str],
     resource_steps: dict[str, tuple[str, ...]],
 ) -> list[str]:
-    """If the owner has given up the group, explain why the group stays there anyway."""
     view = placement_state.view
     if reason_to_leave(status, view.intent(group.id)) is None or is_clone_instance(group.id):
         return []
@@ -568,7 +556,6 @@ def _explain_placement(
 
 
 def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assignment | None) -> tuple[NodeRank, ...]:
-    """Return, for every node, its rank as an owner of the group, or the reason why the node cannot own the group."""
     view, placement = placement_state.view, rank_nodes(placement_state, group, "place")
     ranks = {candidate.node: (rank, candidate.reason) for rank, candidate in enumerate(placement.candidates, 1)}
     owner = assignment.owner if assignment else 0
@@ -583,7 +570,7 @@ def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assign
     for node in sorted(view.nodes.keys() | view.authority.members.keys()):
         rank, reason = ranks.get(node, (0, placement_violation(placement_state, group, node)))
         if rank and node != owner and reason is not None and reason.code == "by_number":
-            reason = failures.get(node, reason)  # such a node is not equally good for people, nor for a failover
+            reason = failures.get(node, reason)  # an earlier failure there makes the node a worse choice
         text = [format_reason(view, reason)] if reason is not None else []
         if rank and (failing := check_obstacle(view, group, node)) is not None and failing != reason:
             text.append(format_reason(view, failing))

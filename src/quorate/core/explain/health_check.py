@@ -34,7 +34,7 @@ def check_state_text(spec: ResourceSpec, status: ResourceStatus) -> str:
 
 
 def step_to_correct_check(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> str:
-    """Return what to do about a health check that has never passed."""
+    """Return advice for the administrator on how to fix a health check that has never passed."""
     name = view.resource_name(view.resources[stored_id(spec.id)].record)  # all instances have the same settings
     command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, status)
     if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
@@ -60,7 +60,7 @@ def check_warnings(view: ClusterView, spec: ResourceSpec, status: ResourceStatus
 
 
 def stale_check_warnings(view: ClusterView, before: ResourceSpec, after: ResourceSpec) -> list[Problem]:
-    """Return a warning for each health check that mentions a property value which this change replaces."""
+    """Return a warning for each health check that still contains the old value of a changed resource property."""
     specs = (after if known.record.id == after.id else known.record for known in view.stored_resources.values())
     old = {value for value in before.properties.values() if isinstance(value, str) and re.search(r"[./:]", value)}
     return [

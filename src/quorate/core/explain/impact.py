@@ -1,7 +1,6 @@
-"""Find which resources go offline together with a resource, and which stay online because they have alternatives.
+"""Find which dependent resources go offline with a resource, and which stay online thanks to "or" dependencies.
 
-The rules are those of behaviours 03 §3.2. The result holds for as long as the resource is offline, whether or not it
-will be restarted.
+The result applies while the resource is offline, whether or not it will be restarted (behaviours 03 §3.2).
 """
 
 from __future__ import annotations
@@ -13,10 +12,10 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 class Impact(LocalValue):
-    """Says which other resources go offline if one resource goes offline.
+    """The effect on dependent resources if one resource goes offline.
 
-    `goes_offline` are the ids of the resources that go offline with the resource, in this order. `unaffected` has the
-    resources that stay online, each with the remaining providers on which it depends.
+    `goes_offline` has the ids of the resources that stop, in stop order. `unaffected` maps each dependent that stays
+    online to the alternative dependencies that it still has.
     """
 
     goes_offline: tuple[str, ...]
@@ -24,10 +23,7 @@ class Impact(LocalValue):
 
 
 def impact_of(members: Mapping[str, ResourceSpec], online: frozenset[str], resource: str) -> Impact:
-    """Return which resources of `online` cannot stay online without `resource`.
-
-    In the result, each resource comes before the resources on which it depends.
-    """
+    """Return which `online` resources must stop if `resource` goes offline, dependents first."""
     left = set(online) - {resource}
     rounds: list[list[str]] = []
     while fallen := {m for m in left if any(not left & set(part) for part in members[m].depends_on)}:

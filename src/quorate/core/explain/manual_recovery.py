@@ -1,6 +1,6 @@
 """Suggest the command for a group that stays down until an operator acts (design §1, promise 6).
 
-A missing proof, a failed stop and the expulsion limit have errors of their own, with their commands.
+Not covered, because they have dedicated errors: unconfirmed fencing, a failed stop, and the limit on node expulsions.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from quorate.model.messages.message import with_kind
 from quorate.model.resources.workload import Assignment, GroupSpec
 
 NO_REPORT_S: Final = 20.0
-"""A healthy owner reports on a new assignment in much less than this many seconds."""
+"""Seconds after which a node that has not reported on a newly assigned group is considered unresponsive."""
 BLOCKED_BY_ADMINISTRATOR: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 
@@ -66,7 +66,6 @@ def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) ->
 
 
 def _stays_after_failure(view: ClusterView, group: GroupSpec, current: Assignment) -> bool:
-    """Return True if the owner has no restarts left for a critical resource, and no failover will follow."""
     status, members = view.group_status(current), view.resources_of.get(group.id, {})
     if status is None:
         return False

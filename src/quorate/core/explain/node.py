@@ -27,7 +27,7 @@ from quorate.model.text.formatting import join_names, times
 
 
 class HostedGroup(LocalValue):
-    """Explains why the node owns a group, and what will happen to the group next or what prevents a change."""
+    """A group that the explained node owns: why it is there, and what will happen to it next."""
 
     group: str
     why: tuple[str, ...]
@@ -35,7 +35,7 @@ class HostedGroup(LocalValue):
 
 
 class OtherGroup(LocalValue):
-    """Explains why the node does not own a group: the node's rank as an owner (0: it cannot own the group), and why."""
+    """A group that the explained node does not own: the node's rank as a candidate (0 if excluded), and why."""
 
     group: str
     rank: int
@@ -43,7 +43,7 @@ class OtherGroup(LocalValue):
 
 
 class NodeExplanation(LocalValue):
-    """Explains the state of one node and why groups run or do not run on it."""
+    """A human-readable explanation of a node's state, and of why groups run or do not run on it."""
 
     node: str
     state_sentence: str
@@ -100,7 +100,6 @@ def _hosted(
 
 
 def _rank_as_owner(placement_state: PlacementState, spec: GroupSpec, node: int) -> OtherGroup:
-    """Return the rank of the node among the nodes that could own the group."""
     found = rank_nodes(placement_state, spec, "place")
     for rank, candidate in enumerate(found.candidates, 1):
         if candidate.node == node:
@@ -112,7 +111,6 @@ def _rank_as_owner(placement_state: PlacementState, spec: GroupSpec, node: int) 
 def _leaving_delay(
     placement_state: PlacementState, spec: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> str:
-    """Return what delays a group that has to leave the node."""
     view = placement_state.view
     if current.phase == "stop":
         status = view.group_status(current)
@@ -132,7 +130,6 @@ def _leaving_delay(
 
 
 def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[list[str], list[str]]:
-    """Return why the node is in its state, and what would change its state."""
     name, node_intent, member = node_name(view, node), view.node_intent(node), view.authority.members.get(node)
     sentences: list[str] = []
     remedies = (
@@ -185,7 +182,6 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
 
 
 def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> str:
-    """Return the phrase that follows the node's name in the first sentence about it."""
     intent, member = view.node_intent(node), view.authority.members.get(node)
     if node in view.authority.joins.keys() - view.authority.up().keys():
         is_kept_out = quarantine_of(view, node, decision_time.wall_s) is not None and not overrides_quarantine(

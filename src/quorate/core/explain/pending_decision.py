@@ -22,7 +22,7 @@ from quorate.model.text.formatting import time_span
 
 
 class NextDecisions(LocalValue):
-    """What will happen to one group next, in sentences."""
+    """The coordinator's upcoming decisions about one group, and what delays them, as human-readable sentences."""
 
     decision_sentences: tuple[str, ...] = ()
     """The decisions about the group that are due now. The coordinator, if there is one, writes them within moments."""
@@ -31,7 +31,7 @@ class NextDecisions(LocalValue):
 
 
 def next_decisions_of(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> NextDecisions:
-    """Return what will happen to `group` next, as seen at `decision_time`."""
+    """Describe the decisions that the coordinator would make about `group` at `decision_time`, and any delays."""
     result = decide(placement_state, placement_state.view.groups[stored_id(group.id)].record, decision_time)
     if node := instance_node(group.id):
         own = tuple(one for one in result.decisions if one.assignment.group == group.id)
@@ -46,7 +46,7 @@ def next_decisions_of(placement_state: PlacementState, group: GroupSpec, decisio
 
 
 def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
-    """Return why the owner has not begun to start the group; empty if the group does not wait for other groups."""
+    """Describe why the group's start is waiting for other groups; empty if it is not waiting."""
     known = view.assignments.get(group.id)
     if known is None or known.record.phase != "run" or not wants_online(view.intent(group.id)):
         return ""

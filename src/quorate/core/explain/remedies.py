@@ -1,8 +1,8 @@
-"""Find the steps that bring back a node or missing votes, let nodes take a group, or end a group's maintenance.
+"""Suggest remedies to the administrator: for a down node, missing votes, an unplaceable group, or maintenance.
 
-The status, explanations and error messages all use this module, so they never propose different steps. A node that asks
-to be admitted, or whose heartbeats arrive, is running, so no step says to start it. With a light witness, no step says
-to add a node, because a third node would not vote.
+The status, explanations and error messages all use this module, so their advice is consistent. A node that requests
+admission or sends heartbeats is running, so starting it is never suggested. With a light witness, adding a node is
+never suggested, because a third node would not vote.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from quorate.model.text.formatting import join_names
 
 
 def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
-    """Return True if the cluster would not admit the node, because of the node's release or its many failures."""
+    """Return True if the cluster would not admit the node, because its version is incompatible or it is quarantined."""
     join_request = view.authority.joins.get(node)
     if join_request is not None and incompatibility(view, node, join_request.record.software):
         return True
@@ -40,10 +40,10 @@ def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
 
 
 def runs_without_admission(view: ClusterView, node: int) -> bool:
-    """Return True if a node runs although it is not up: it asks to be admitted, or other nodes hear it.
+    """Return True if a node is running but is not an admitted member: it requests admission or sends heartbeats.
 
-    If the node was stopped, only reports that are newer than the stop count: older reports say that other nodes hear
-    it. In a large cluster, this is also true for a node that was lost.
+    After a clean stop, only heartbeat reports newer than the stop are considered, because older ones are stale. In a
+    large cluster, the same applies after a node failure.
     """
     if node in view.authority.up():
         return False
@@ -61,7 +61,7 @@ def runs_without_admission(view: ClusterView, node: int) -> bool:
 
 
 def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple[str, ...]:
-    """Return the steps that bring back a node that is not up, in the order in which to take them."""
+    """Return the commands and actions, in order, with which an administrator brings a down node back."""
     name, join_request, steps = node_name(view, node), view.authority.joins.get(node), list[str]()
     if node in view.ending_nodes:
         return (f"a resource does not stop there; reboot {with_kind(name)}: systemctl reboot",)
@@ -88,15 +88,15 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
 
 
 def step_to_install(view: ClusterView, name: str) -> str:
-    """Return which version of Quorate a node or a joining machine needs, so that the cluster can admit it."""
+    """Return advice on which Quorate version to install on the node `name`, so that the cluster can admit it."""
     text = f"install the same version of Quorate on {with_kind(name)} as on the other nodes"
     return f"{text}: {version}" if (version := version_to_install(view)) else text
 
 
 def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, against: Iterable[Reason]) -> list[str]:
-    """Return, for each node in `against`, what an operator must do before the node can take the group.
+    """Return, for each node that a reason in `against` excludes, how an operator can make it eligible for the group.
 
-    A node is left out if no step helps, because its obstacle clears by itself or when other groups change.
+    A node is omitted if no action helps, because its obstacle is transient or depends on other groups.
     """
     requirements = replace(requirements_of(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")
@@ -105,7 +105,7 @@ def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, aga
 
 
 def steps_to_move_away(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
-    """Return what would let a node other than `owner` take the group; empty if one already can."""
+    """Return what an operator must do so that the group can move off `owner`; empty if it already can."""
     placement = rank_nodes(placement_state, group, "move", without=frozenset({owner}))
     against = (reason for reason in placement.against if reason.node != owner)
     return steps_to_accept_group(placement_state, group, against) if placement.best is None else []
@@ -114,7 +114,6 @@ def steps_to_move_away(placement_state: PlacementState, group: GroupSpec, owner:
 def _steps_on_node(
     placement_state: PlacementState, group: GroupSpec, requirements: Requirements, node: int
 ) -> list[str]:
-    """Return all steps that an operator must take before `node` can take the group."""
     view = placement_state.view
     name, intent, up = node_name(view, node), view.node_intent(node), node in view.authority.up()
     if intent.eviction is not None or (up and intent.stopping):
@@ -160,10 +159,7 @@ def step_to_end_maintenance(view: ClusterView, group: GroupSpec, owner: int, wal
 
 
 def steps_to_restore_votes(view: ClusterView, wall_s: float, without: int = -1) -> str:
-    """Return how every voter that is down can vote again; an empty string if all voters are up.
-
-    `without` is a voter that will be removed, so it need not vote again.
-    """
+    """Return advice on bringing all down voters back; empty if all are up. The voter `without` is ignored."""
     now = quorum_summary(view)
     missing = sorted(now.voters - now.up - {without, QUORUM_VOTER})
     off = _nodes_to_start(view, missing, wall_s)
@@ -176,15 +172,14 @@ def steps_to_restore_votes(view: ClusterView, wall_s: float, without: int = -1) 
 
 
 def _nodes_to_start(view: ClusterView, nodes: Iterable[int], wall_s: float) -> list[int]:
-    """Return the nodes that do not run, and that the cluster would admit after their start."""
     off = [node for node in nodes if node not in view.authority.up() and not runs_without_admission(view, node)]
     return [node for node in off if not is_admission_refused(view, node, wall_s)]
 
 
 def steps_to_restore_majority(view: ClusterView) -> str:
-    """Return the steps that restore the store's majority.
+    """Return advice on restoring the quorum of the cluster database.
 
-    Without a majority the cache is stale, so a voter may have started since it was last updated.
+    Without quorum the cache is stale, so a voter that is listed as down may already be running.
     """
     now = quorum_summary(view)
     missing = sorted(now.voters - now.up - {QUORUM_VOTER})
@@ -195,9 +190,9 @@ def steps_to_restore_majority(view: ClusterView) -> str:
 
 
 def steps_to_get_coordinator(view: ClusterView, wall_s: float) -> str:
-    """Return the steps that give the cluster a coordinator again.
+    """Return advice for a cluster without a coordinator: start missing voters, or wait for the election.
 
-    Nodes that ask to be admitted take part when the nodes choose a coordinator.
+    Nodes that are waiting for admission take part in the election, so they count as running.
     """
     now = quorum_summary(view)
     running = now.up | (now.voters & view.authority.joins.keys())

@@ -1,6 +1,6 @@
-"""Find the remedies for a group that waits for replicas, or for its initial data.
+"""Suggest remedies for a replicated group that waits for its replicas, or cannot create its initial data.
 
-A step that loses data is proposed only if waiting cannot help.
+A remedy that loses data is suggested only if waiting cannot help.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
 def steps_to_initial_data(view: ClusterView, group: GroupSpec, why: Reason) -> list[str]:
-    """Return the steps for a new replicated resource that cannot be initialized, for the reason `why`."""
+    """Return advice for the operator on a new replicated resource that cannot be initialized because of `why`."""
     if why.code == "data_exist":
         return [f"let the group begin there: quorate group move {group.name!r} --to {node_name(view, why.node)}"]
     if why.code == "never_primary":
@@ -35,7 +35,7 @@ def steps_to_initial_data(view: ClusterView, group: GroupSpec, why: Reason) -> l
 
 
 def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
-    """Return the steps for a group that waits for replicas: to bring them back, or to continue without them."""
+    """Return advice for a group that waits for missing replicas: how to restore them, or continue without them."""
     found = replica_reports(view, assignment)
     if found is None or not found.missing:
         return []
@@ -76,7 +76,6 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
 
 
 def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaReports) -> list[str]:
-    """Return how the group can continue with data loss; empty if enough healthy replicas will soon report."""
     coming = {
         node: status.position
         for node, status in replica_statuses(view, found.spec.id).items()

@@ -33,12 +33,12 @@ from quorate.model.text.formatting import join_names
 
 
 class ReplicaDescription(LocalValue, kw_only=True):
-    """The replica on one node."""
+    """The role, lag and progress of the replica on one node, for display."""
 
     node: str
     role: ReplicaRole
     lag: Lag | None
-    """None for the primary, and if the primary does not know it."""
+    """The replication lag; None for the primary, or if the lag is unknown."""
     detail: str
     """Why the replica is stalled, or the progress of its base backup or resync."""
     pending: tuple[str, ...]
@@ -46,11 +46,11 @@ class ReplicaDescription(LocalValue, kw_only=True):
 
 
 class ReplicationDescription(LocalValue, kw_only=True):
-    """The replicas of one resource."""
+    """The replication state of one resource and all its replicas, for display."""
 
     resource: str
     acknowledged: str
-    """Says which nodes have a change before it is acknowledged."""
+    """A sentence that says which nodes must have a write before the client gets its acknowledgement."""
     commits_wait: bool
     backups: BackupTimes | None
     replicas: tuple[ReplicaDescription, ...]
@@ -58,7 +58,7 @@ class ReplicationDescription(LocalValue, kw_only=True):
 
 
 def describe_replicas(view: ClusterView, group: str) -> ReplicationDescription | None:
-    """Describe the replicas of a group. Return None if nothing is replicated, or if there are no data yet."""
+    """Describe the replicas of a group. Return None if nothing is replicated, or if there is no data yet."""
     spec, known = replicated_resource(view, group), view.assignments.get(group)
     record = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None or record is None or not record.record.durability:
@@ -91,7 +91,7 @@ def describe_replicas(view: ClusterView, group: str) -> ReplicationDescription |
 
 
 def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
-    """Return each node whose replica of a resource has a lasting problem or is stalled, with the reason."""
+    """Return (node, reason) for each replica of the resource that has a persistent error or is stalled."""
     statuses, stalls = sorted(replica_statuses(view, spec.id).items()), dict(stalled_replicas(view, spec))
     problems = ((node, status.problem or stalls.get(node, "")) for node, status in statuses)
     return tuple((node, problem) for node, problem in problems if problem and has_replica(view, spec, node))
@@ -108,7 +108,7 @@ def backup_problems(view: ClusterView, group: str) -> dict[str, list[str]]:
 
 
 def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
-    """Return each node whose replica makes no progress although the primary runs, with the reason."""
+    """Return (node, reason) for each replica that makes no progress although the primary is running."""
     assignment = view.assignments.get(spec.group)
     if assignment is None or not is_primary_running(view, spec):
         return ()
@@ -120,7 +120,7 @@ def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
 
 
 def pending_changes(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[str, ...]]:
-    """Return the changes that wait for a restart, for each node that has any."""
+    """Return, by node, the configuration changes that only take effect when its replica restarts."""
     statuses = sorted(replica_statuses(view, spec.id).items())
     return {
         node: status.details.pending
@@ -130,7 +130,7 @@ def pending_changes(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[st
 
 
 def lagging_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[str, Lag], ...]:
-    """Return each node whose replica is far behind the primary although it makes progress, with its lag."""
+    """Return (node name, lag) for each replica that makes progress but is far behind the primary."""
     found = describe_replicas(view, spec.group)
     moving = (one for one in (found.replicas if found else ()) if one.role not in {"stalled", "node_down"})
     return tuple((one.node, one.lag) for one in moving if one.lag is not None and one.lag.is_large)
@@ -165,7 +165,7 @@ def _role(
         return "asynchronous" if primary is not None and node in primary.followers else "catching_up"
     if missing_standbys(view, spec) and node not in eligible_standbys(view, spec):
         return "catching_up"  # it stays in the synchronous set while commits wait for it
-    # While an older record counts, an acknowledged change can be only on the nodes that this record names.
+    # While an older durability record applies, an acknowledged write may exist only on the nodes that it names.
     return "complete" if all(node in one.setting.members for one in record.durability) else "catching_up"
 
 

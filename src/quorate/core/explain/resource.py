@@ -31,7 +31,7 @@ from quorate.model.text.formatting import pluralize, time_span, times
 
 
 class ResourceExplanation(LocalValue):
-    """Explains the state of one resource, in sentences."""
+    """A human-readable explanation of one resource's state."""
 
     resource: str
     group: str
@@ -88,7 +88,6 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
 
 
 def _last_report(view: ClusterView, current: Assignment) -> GroupStatus | None:
-    """Return the owner's last status of the group if the owner is up, even from before the *stop* assignment."""
     known = view.facts.get((current.owner, current.group))
     is_valid = known is not None and known.record.incarnation == current.incarnation and view.owner_is_up(current)
     return known.record if known is not None and is_valid else None
@@ -165,7 +164,6 @@ def _waits(
     *,
     wanted: bool,
 ) -> list[str]:
-    """Return what prevents the resource from reaching its desired state."""
     state = status.resources.get(resource.id) if status is not None else None
     if current is not None and current.is_moving:
         return ["its group is moving" + (f" to {node_name(view, current.to)}" if current.to else "")]
@@ -209,7 +207,6 @@ def planned_restart(resource: ResourceSpec, state: ResourceStatus, wall_s: float
 def _if_it_fails(
     view: ClusterView, resource: ResourceSpec, state: ResourceStatus | None, decision_time: DecisionTime
 ) -> list[str]:
-    """Return what the restart policy of the resource does after the next failure."""
     sentences: list[str] = []
     spent = state.restarts if state is not None else 0
     left = max(resource.restart_threshold - spent, 0)
@@ -250,10 +247,6 @@ def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
 
 
 def _failures(view: ClusterView, resource: ResourceSpec, shown_error: str) -> list[str]:
-    """Return the failures of the resource that each node has recorded.
-
-    `shown_error` is an error that was already shown.
-    """
     sentences: list[str] = []
     current = view.assignments.get(resource.group)
     stay = " during its last stay" if current is not None and len(current.record.failovers) >= len(view.nodes) else ""

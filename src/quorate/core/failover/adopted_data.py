@@ -13,7 +13,10 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 def move_to_adopted_data(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Wait until the chosen node has adopted its data, then move the group there. No other node could start it."""
+    """Move a group to the node whose existing data an administrator chose to adopt, once that node is ready.
+
+    Return None if no adoption affects the group.
+    """
     spec = replicated_resource(placement_state.view, group.id)
     known = placement_state.view.replication.get(spec.id) if spec is not None else None
     if (

@@ -35,7 +35,7 @@ def decide_batch(
     *,
     take: Callable[[Decision, PlacementState], bool],
 ) -> Batch:
-    """Decide about the groups in `due`: the core group first, the others by priority.
+    """Make placement decisions for the groups in `due`: the cluster's core group first, then by priority.
 
     `take` is called with each decision before it is applied. If it returns False, the batch is full, and the remaining
     groups are left for the next one.
@@ -66,7 +66,6 @@ def decide_batch(
 
 
 def _with_operation(view: ClusterView, decision: Decision) -> Decision:
-    """Return the decision, tagged with the id of the request or failure that caused it."""
     made, known = decision.assignment, view.assignments.get(decision.assignment.group)
     previous = known.record if known is not None else None
     if previous is not None and previous.phase in {"stop", "choose"} and previous.operation:
@@ -84,10 +83,7 @@ def _with_operation(view: ClusterView, decision: Decision) -> Decision:
 
 
 def intent_after(view: ClusterView, decision: Decision) -> GroupIntent | None:
-    """Return the group's intent without the move request that the decision finishes.
-
-    Return None if the decision does not change the intent.
-    """
+    """Return the group's desired state without the move request that `decision` completes; None if unchanged."""
     intent = view.intents.get(decision.assignment.group)
     if decision.finishes_move is None or intent is None or intent.record.move is None:
         return None

@@ -1,8 +1,8 @@
 """Place the instances of a cloned group, and move the groups that need an instance (decision 0259).
 
-An instance exists as long as it has an assignment. The assignment *run* starts it, and *hold* stops it. The assignment
-is deleted after the node has reported the stop, or was lost with the proof that the group requires. A new instance
-starts only while fewer than `copies` others may be active.
+An instance exists as long as it has an assignment: phase *run* starts it, and *hold* stops it. The assignment is
+deleted after the node has reported the stop, or was lost and fenced as the group requires. A new instance starts only
+while fewer than `copies` others may be active.
 
 Every transaction with assignments is guarded by the one before it. Otherwise a late transaction and a newer one could
 each start the last allowed instance (design §4 rule 14).
@@ -35,7 +35,7 @@ from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSp
 
 
 def decide_instances(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
-    """Return the decisions about all instances of a stored group.
+    """Decide which instances of a cloned group start or stop.
 
     If the group has just become a cloned group, or stopped being one, everything that runs in the old mode stops first.
     """
@@ -48,7 +48,7 @@ def decide_instances(placement_state: PlacementState, group: GroupSpec, time: De
 
 
 def may_be_active(view: ClusterView, current: Assignment) -> bool:
-    """Return True unless it is proved that nothing runs under this assignment, and nothing will."""
+    """Return True unless the clone instance assigned by `current` is confirmed stopped or its node fenced."""
     if not view.owner_is_up(current):
         return missing_proof(view, current.group) is not None
     status = view.group_status(current)
@@ -58,7 +58,7 @@ def may_be_active(view: ClusterView, current: Assignment) -> bool:
 def _stop(
     view: ClusterView, current: Assignment, why: Reason, time: DecisionTime, *, failed: bool = False
 ) -> Decision | None:
-    """Return the next step in removing an instance; None while waiting for its stop, or for proof about its node."""
+    """Return the next decision that removes a clone instance; None while waiting for its stop or for fencing."""
     move = view.intent(current.group).move
     if not may_be_active(view, current):
         return Decision(current, move, (current.owner,), removes=True)
@@ -69,8 +69,6 @@ def _stop(
 
 
 class _ClonePlanner:
-    """Decides about the instances of one cloned group, for one state of the cluster."""
-
     def __init__(
         self, state: PlacementState, group: GroupSpec, assignments: list[Assignment], time: DecisionTime
     ) -> None:
@@ -88,7 +86,7 @@ class _ClonePlanner:
         self._checks_s: list[float] = []
 
     def result(self) -> DecisionResult:
-        """Return the decisions that stop and start instances."""
+        """Decide which instances of the cloned group to stop, and on which nodes to start new ones."""
         view, wall_s = self._view, self._time.wall_s
         is_wanted = wants_online(self._intent)
         pause = (maintenance_reason(view, self._group.id, 0, wall_s) or self._cold_start()) if is_wanted else None
@@ -121,14 +119,12 @@ class _ClonePlanner:
             self._made[current.owner] = decision
 
     def _cold_start(self) -> Reason | None:
-        """Return the setting that keeps the group offline after the cluster was formed, until a user starts it."""
         view, formed, intent = self._view, self._view.formed, self._view.intents[self._group.id]
         if formed is None or intent.revision > formed.revision or any(map(view.owner_is_up, self._assignments)):
             return None
         return autostart_obstacle(self._state, self._group, cold=not formed.record.machine_kept_running)
 
     def _spare_nodes(self) -> list[Candidate]:
-        """Return the nodes without an instance that could run one, best first."""
         view = self._view
         taken = {current.owner for current in self._assignments if view.owner_is_up(current)} | set(
             self._intent.stopped_on
@@ -141,7 +137,7 @@ class _ClonePlanner:
         return list(found.candidates)
 
     def _start(self, spare: list[Candidate]) -> None:
-        """Start instances on the best nodes. With anti-affinity or spread, only one: it changes the next choice."""
+        """Start instances on the best nodes; only one with anti-affinity or spread, as it affects the next choice."""
         view, group = self._view, self._group
         count = 1 if group.anti_affinity_class_names or group.spread_class_names else self._free
         is_choice = len(spare) > self._free
@@ -152,7 +148,7 @@ class _ClonePlanner:
             self._made[best.node] = Decision(made, None, (best.node,))
 
     def _is_in_backoff(self, current: Assignment, *, is_needed: bool) -> bool:
-        """Return True if a failed instance stays on hold, so that its node is not chosen again for a while."""
+        """Return True if a failed clone instance keeps its assignment, so that its node is not chosen again yet."""
         period_s = 3600 * (self._group.failover_period_h or 1)
         until_s = self._time.clamp_to_past(current.at_s) + min(period_s, failover_backoff_s(self._view, self._group))
         barred = self._state.barred.get(current.owner)
@@ -171,7 +167,7 @@ class _ClonePlanner:
         return is_kept
 
     def _stop_if_misplaced(self, current: Assignment) -> bool:
-        """Stop an instance that should not run on its node, unless it is needed. Return True if it should not run."""
+        """Return True if a clone instance should not run on its node, and stop it unless something needs it."""
         why = self._reason_to_stop(current)
         if why is None:
             return False
@@ -204,7 +200,6 @@ class _ClonePlanner:
         return lacking if is_served else None
 
     def _stop_surplus(self, running: list[Assignment], spare: list[Candidate]) -> None:
-        """Stop surplus instances, or else one instance that would run better on another node."""
         view = self._view
         if self._free < 0:
             order = sorted(running, key=self._keep_priority)
@@ -226,13 +221,11 @@ class _ClonePlanner:
                 return
 
     def _keep_priority(self, current: Assignment) -> tuple[bool, bool, bool, int]:
-        """Return a sort key that puts the most dispensable instance first."""
         health = instance_health(self._view, current.group)
         is_needed = health in {"works", "starts"} and bool(groups_that_need(self._view, current.group))
         return is_needed, health == "works", current.owner in self._group.preferred_owners, -current.owner
 
     def _failed_check(self, current: Assignment, other: int) -> Reason | None:
-        """Return the check that has failed on an instance's node, if the other node has passed it since."""
         view, group = self._view, self._group
         found = checks_fixed_by_move(view, group, current.owner, other)
         if not found or group.locked_from_moving or not all(is_confirmed(view, gain, other) for gain in found):
@@ -245,7 +238,7 @@ class _ClonePlanner:
 
 
 def obstacle_to_stop(view: ClusterView, current: Assignment, why: Reason) -> Reason | None:
-    """Return why an instance keeps running although it should stop for the reason `why`; None if it can stop."""
+    """Return the reason that blocks stopping a clone instance for the reason `why`; None if it can stop."""
     if instance_health(view, current.group) in {"failed", "absent"}:
         return None
     if needing := groups_that_need(view, current.group):

@@ -16,7 +16,7 @@ CLEAN_STOP_PROOFS = frozenset({"released", "ended"})
 
 
 def forming_record(view: ClusterView, node: int, wall_s: float) -> FormingRecord | None:
-    """Return the record with which this coordinator must report that it formed the cluster.
+    """Build the record that says when this coordinator formed the cluster and which nodes may come back.
 
     Return None if this coordinator did not form the cluster, or if the record exists already.
     """

@@ -23,16 +23,16 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason, want
 
 RECHECK_S: Final = 30.0
 Leave = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
-"""Decides whether a group leaves its owner. The second argument is the set of excluded nodes."""
+"""Callback that decides whether a group moves off its owner. The second argument is the excluded nodes."""
 
 
 def move_with_companions(
     state: PlacementState, group: GroupSpec, current: Assignment, time: DecisionTime, leave: Leave, *, is_down: bool
 ) -> DecisionResult | None:
-    """Return the result of `leave`, plus the moves of the groups that must be colocated with this one.
+    """Call `leave` to decide on moving a group, and add moves for the groups that must be colocated with it.
 
-    A group that still serves (`is_down` is False) goes to no node that is worse for a companion. Otherwise that
-    companion would pull it back.
+    A group that still works (`is_down` is False) goes to no node that is worse for a colocated group, which would
+    otherwise pull it back.
     """
     view, bound = state.view, _bound_groups(state, group, current.owner)
     if not bound:
@@ -59,7 +59,7 @@ def move_with_companions(
 
 
 def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[GroupSpec]:
-    """Return the transitive companions on `owner`, with `affinity_enforced` off. Empty if one of them must stay."""
+    """Return all groups that must move with `group`, with `affinity_enforced` off; empty if one cannot move."""
     if not group.affinity_enforced:
         return []
     view, found = state.view, [group]

@@ -1,13 +1,12 @@
-"""Decide what happens to one group now (behaviours 03 §8 to §12).
+"""Decide where one group runs next, or what it must wait for (behaviours 03 §8 to §12).
 
 A running group changes its owner with two assignments, so that it is never active on two nodes. The assignment *stop*
 tells the old owner to stop the group. The assignment *run* then gives it to the new owner. The coordinator writes *run*
 only after the old owner has reported the stop under the number of the *stop* assignment, because an older report could
 predate a start.
 
-No such report is needed if the old owner's incarnation has ended with the proof that the group requires. Every
-assignment names the incarnation for which it is meant, so a node that comes back does not act on an old one (design §4
-rule 14). If the coordinator can do nothing for a group, the result says what the group waits for.
+No such report is needed if the old owner is down and fenced as the group requires. Every assignment names the
+incarnation for which it is meant, so a node that comes back does not act on an old one (design §4 rule 14).
 """
 
 from __future__ import annotations
@@ -91,7 +90,7 @@ def _decide_placed_group(
         maintenance_wait = DecisionResult(waits=(off,), next_check_s=end_s)
     if not view.owner_is_up(current):
         if missing_proof(view, group.id) is not None:
-            return NO_CHANGE  # the proof is too weak: part of the group may still run on the lost owner (design §4)
+            return NO_CHANGE  # fencing is not sufficient yet: the group may still run on the lost owner
         return maintenance_wait or decide_after_loss(placement_state, group, current, decision_time)
     status = view.group_status(current)
     if current.phase == "stop":
@@ -137,9 +136,8 @@ def _follow_others(
 ) -> DecisionResult | None:
     """Move a group whose placement depends on other groups, if those have moved.
 
-    There are three cases: the groups with which it must be colocated have left its node; its node no longer has a
-    replica for its clients to read from; or the primary is there and another node has a replica. If the group cannot
-    move, it keeps running on its current node, and the result says why.
+    Either its colocated groups have left its node, or it serves reads and its node has no replica or now has the
+    primary. If the group cannot move, it keeps running, and the result says why.
     """
     reads = reads_replicas(placement_state.view, group)
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
@@ -162,10 +160,6 @@ def _follow_others(
 
 
 def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
-    """Return the first assignment of a new group.
-
-    If no node can run the group now, it is put on hold on a node that may own it.
-    """
     best, against = choose_node(placement_state, group, "place")
     if best is not None:
         return assignment_result(
@@ -181,10 +175,7 @@ def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision
 
 
 def _resource_lock(view: ClusterView, group: GroupSpec, status: GroupStatus | None) -> Reason | None:
-    """Return the reason if a resource has locked its group against moves and stops (behaviours 03 §14.1).
-
-    A lock protects work such as a backup. It does not prevent a failover after a failure.
-    """
+    """Return the lock by which a resource blocks moves and stops of its group, or None. Failovers ignore it."""
     resource_statuses = status.resources if status is not None else {}
     for resource in view.resources_of.get(group.id, {}).values():
         known = resource_statuses.get(resource.id)
@@ -200,7 +191,6 @@ def _decide_stopping_group(
     status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Decide whether a group that is stopping on its old owner can run on its new owner now."""
     view = placement_state.view
     move = view.intent(group.id).move
     if move is not None and move.cancels and current.cause == "moved":
@@ -241,7 +231,6 @@ def _mode(cause: str) -> PlacementMode:
 def _decide_requested_leave(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Decide about a group that should leave its node, because of a requested move, a drain, a stop or an eviction."""
     view = placement_state.view
     move = view.intent(group.id).move
     if move is not None:

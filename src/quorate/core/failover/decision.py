@@ -17,7 +17,7 @@ class NewPrimary(LocalValue):
 
 
 class Decision(LocalValue):
-    """A new assignment, and the move request that it fulfills or refuses."""
+    """The coordinator's decision about a group: its new assignment, and any move request that this completes."""
 
     assignment: Assignment
     finishes_move: Move | None = None
@@ -35,7 +35,7 @@ class DecisionResult(LocalValue):
     decisions: tuple[Decision, ...] = ()
     """The new assignment of the group, or new assignments of other groups that make room for the group."""
     waits: tuple[Reason, ...] = ()
-    """The reasons why the group does not run on the right node or is not in its desired state."""
+    """Why the group is not yet on the right node or in its desired state; empty if it waits for nothing."""
     next_check_s: float | None = None
     """Wall-clock time at which to re-evaluate the group; None if the result does not depend on time."""
     room_on_node: int = 0
@@ -53,7 +53,7 @@ def incarnation_of(view: ClusterView, node: int) -> str:
 
 
 def assignment_result(made: Assignment, *guarded_nodes: int, finishes_move: Move | None = None) -> DecisionResult:
-    """Return a decision result that consists of the assignment `made` only."""
+    """Wrap the single new group assignment `made` in a `DecisionResult`."""
     return DecisionResult((Decision(made, finishes_move, tuple(dict.fromkeys(guarded_nodes))),))
 
 
@@ -95,7 +95,7 @@ def run_assignment(
     *,
     phase: Phase = "run",
 ) -> Assignment:
-    """Return the assignment that gives the group to the node `owner` from now on."""
+    """Build the assignment record that tells the node `owner` to run the group."""
     asked = view.intent(current.group).clear_failures
     return Assignment(
         group=current.group,

@@ -54,7 +54,7 @@ def decide_failback(
 
 
 def failback_obstacles(view: ClusterView, group: GroupSpec, current: Assignment) -> tuple[Reason, ...]:
-    """Return why the group does not fail back to more preferred owners.
+    """Return the reasons that block a group's failback to more preferred owners; empty if there are none.
 
     A manual move, or a failure on such a node, blocks the failback until that node has restarted. Otherwise the
     failback would undo the move, or repeat the failure.
@@ -71,7 +71,6 @@ def failback_obstacles(view: ClusterView, group: GroupSpec, current: Assignment)
 
 
 def _deferred(found: Reason | None) -> DecisionResult:
-    """Leave the group on its node. If other groups prevent its failback, the result says that it waits for them."""
     if found is None or found.code not in OTHER_GROUP_CODES:
         return NO_CHANGE
     return DecisionResult(waits=(Reason(code="failback_barred", node=found.node), found))
@@ -85,7 +84,6 @@ def _fail_back_to(
     rank: int,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Move the group back to `node`, if the failback window is open and the node has been up for long enough."""
     if not in_window(group.failback_window_start, group.failback_window_end, decision_time.hour):
         hours = f"{group.failback_window_start}-{group.failback_window_end}"
         window = f"{hours} ({placement_state.view.cluster_spec.time_zone or 'local time of the coordinator'})"
@@ -105,7 +103,7 @@ def _fail_back_to(
 def _after_drain(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> tuple[DecisionResult | None, Reason | None]:
-    """Move a group back to the node from which a drain moved it, or return the reason that prevents this failback."""
+    """Return (move back to the drained node, None), (None, what blocks it), or (None, None) if none is due."""
     home = current.drained_from
     if not home or home == current.owner or not placement_state.view.node_intent(home).failback_after_drain:
         return None, None

@@ -1,4 +1,4 @@
-"""Move a group away from a node on which one of its checks has failed (decision 0252).
+"""Move a group off a node that fails a node check, such as a ping to the gateway (decision 0252).
 
 The group only moves to a node that has passed the check *after* it saw the failed result. So if all nodes lose their
 gateway, nothing moves, although they notice the loss at different times. No clocks are compared.
@@ -24,7 +24,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 def leave_failing_node(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a healthy group if a check has failed on its owner. Return None if no node is better."""
+    """Move a healthy group off an owner that fails a node check (such as a ping); None if no node is better."""
     view = placement_state.view
     why = check_obstacle(view, group, current.owner) if failed_reports(view, group, current.owner) else None
     if why is None or group.locked_from_moving:
@@ -74,7 +74,7 @@ def _leave(
 
 
 def failed_check_on(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return the failed check that would drive the group off `node` as soon as it runs there, or None."""
+    """Return the failed node check that would move the group off `node` again as soon as it ran there, or None."""
     view = placement_state.view
     if not failed_reports(view, group, node):
         return None

@@ -21,10 +21,10 @@ RESET_DELAY_S: Final = 15.0
 
 
 def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bool:
-    """Return True if the cluster can reset `node` by itself, and would then start the group on another node."""
+    """Return True if the cluster may reset `node` automatically, so that `group` can start on another node."""
     if group not in view.groups:
         return False
-    spec = replace(view.groups[group].record, affinity_enforced=False)  # its companions are lost with it
+    spec = replace(view.groups[group].record, affinity_enforced=False)  # colocated groups are lost with it
     return (
         wants_online(view.intent(group))
         and maintenance_reason(view, group, node, wall_s) is None
@@ -38,7 +38,7 @@ def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bo
 
 
 def _hangs_elsewhere(view: ClusterView, node: int) -> bool:
-    """Return True if a disk also hangs on another node. No reset helps then, and several would cost the majority."""
+    """Return True if a disk also hangs on another node. A reset cannot help then, and several would lose quorum."""
     others = (known.record for known in view.assignments.values() if known.record.owner != node)
     statuses = (view.group_status(now) for now in others if view.owner_is_up(now))
     return any(one.flags.disk_hangs for status in statuses if status is not None for one in status.resources.values())

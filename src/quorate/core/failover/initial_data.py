@@ -1,7 +1,6 @@
-"""Choose the node on which a new replicated resource gets its initial data (decision 0213).
+"""Choose the node from which a new replicated resource gets its initial data (decision 0213).
 
-The initial data are copied to all other nodes and replace what is there. So every possible owner must first report
-whether it has data.
+This data overwrites that of all other nodes, so every possible owner must first report whether it has any.
 """
 
 from __future__ import annotations
@@ -20,11 +19,11 @@ from quorate.core.view.reasons import node_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
 CREATING: Final = "its data are being prepared"
-"""The status text of a resource while `creates_initial_data` is true."""
+"""Status text of a replicated resource while its owner creates the initial data."""
 
 
 def initial_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
-    """Return why a resource must not be initialized on this node, from existing or new data; None if it may."""
+    """Return the reason that blocks initializing a replicated resource's data on `node`, or None."""
     statuses, nodes = replica_statuses(view, spec.id), possible_nodes(view, spec)
     found = [one for one in nodes if one in statuses and statuses[one].has_data]
     # A node that cannot use the type never reports, and never replaces its data.
@@ -38,7 +37,7 @@ def initial_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> R
 
 
 def initial_data_wait(view: ClusterView, current: Assignment) -> Reason | None:
-    """Return why a group's replicated resource cannot be initialized on its owner; None if it can, or already was."""
+    """Return the reason why a group's replicated resource still waits for its initial data, or None."""
     spec = replicated_resource(view, current.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(current.group)):
         return None
@@ -46,7 +45,7 @@ def initial_data_wait(view: ClusterView, current: Assignment) -> Reason | None:
 
 
 def creates_initial_data(view: ClusterView, spec: ResourceSpec) -> bool:
-    """Return True if the owner is creating the initial data of a replicated resource, or will do so unaided."""
+    """Return True if the owner is creating a replicated resource's initial data, or will do so automatically."""
     known = view.assignments.get(spec.group)
     if not spec.is_replicated or spec.id in view.replication or known is None or known.record.phase != "run":
         return False

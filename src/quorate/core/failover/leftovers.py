@@ -30,16 +30,16 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
 
 
 def may_use_disk(view: ClusterView, group: str) -> bool:
-    """Return True if a disk can be removed before the agents of the group have stopped.
+    """Return True if a disk resource could be removed while the group's OCF agents still use its files.
 
-    An agent can use the files of any group. Only the agents of its own group stop in order with it.
+    An agent can use the files of any group, but only agents of the same group stop in dependency order.
     """
     agents = {own for own, spec in view.resources_of.get(group, {}).items() if is_agent(spec.type)}
     return not disk_resources(view) <= agents
 
 
 def resources_to_probe(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:
-    """Return the agent resources that should not run on the node, each with True if the node may stop it.
+    """Map each OCF resource that should not run on `node` to whether the node may stop it if it does.
 
     `noted` are the resources that the node has started and never stopped, including deleted ones. Only these may be
     stopped, and they come first. Any other was started outside the cluster, perhaps on purpose.
@@ -56,7 +56,7 @@ def resources_to_probe(view: ClusterView, node: int, noted: Sequence[str], wall_
 
 
 def misplaced_resources(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
-    """Return each resource that was found on a node where it should not run, with that node and its message."""
+    """Return (resource, node, probe message) for each resource found running on a node where it should not."""
     return [
         (view.resources[resource].record, node, message)
         for node in sorted(view.types.keys() & view.authority.up())
@@ -66,7 +66,6 @@ def misplaced_resources(view: ClusterView) -> list[tuple[ResourceSpec, int, str]
 
 
 def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if the resource should run on the node. Its start then handles whatever is there."""
     if instance_id(stored_id(spec.group), node) in view.assignments:
         return True  # the clone instance starts or stops it
     known = view.assignments.get(spec.group)
@@ -74,6 +73,6 @@ def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 
 
 def is_in_maintenance(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> bool:
-    """Return True if a maintenance covers the resource on this node."""
+    """Return True if maintenance mode applies to the resource on `node`."""
     covered = find_maintenance(view, spec.group, node, wall_s) is not None
     return covered or spec.id in resources_in_maintenance(view, spec.group, wall_s)

@@ -1,8 +1,7 @@
-"""Determine which failures of a group still count, and how many failovers are left (behaviours 03 §8.4).
+"""Enforce a group's failover limit, which keeps it from flapping between nodes (behaviours 03 §8.4).
 
-The limit keeps a group that fails on every node from flapping between them. A user who starts a group clears its
-earlier failures and failovers. The coordinator, explanations and waiting commands all use this module, so that none of
-them acts on a cleared failure.
+A user who starts a group clears its earlier failures and failovers. The coordinator, explanations and waiting commands
+all use this module, so that none of them acts on a cleared failure.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ MAX_BACKOFF_STEPS: Final = 32
 
 
 def reason_to_leave(status: GroupStatus | None, intent: GroupIntent) -> Reason | None:
-    """Return why the owner has given up the group; None if it has not, or if a newer request makes that obsolete."""
+    """Return the owner's reason for requesting a failover; None if there is none, or a user has cleared it."""
     is_valid = status is not None and status.clear_failures == intent.clear_failures and wants_online(intent)
     return status.gives_up if status is not None and is_valid else None
 
@@ -32,12 +31,12 @@ def failover_limit(view: ClusterView, group: GroupSpec) -> int:
 
 
 def counted_failovers(view: ClusterView, current: Assignment) -> tuple[float, ...]:
-    """Return the wall times of the failovers that were not cleared. Some can be older than the failover period."""
+    """Return the wall-clock times of a group's failovers since a user last cleared its failures."""
     return current.failovers if current.clear_failures == view.intent(current.group).clear_failures else ()
 
 
 def recent_failovers(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> tuple[float, ...]:
-    """Return the wall times of the failovers that count against the limit."""
+    """Return the wall-clock times of the failovers that count toward the group's failover limit."""
     period_s = group.failover_period_h * 3600
     return tuple(
         at for at in counted_failovers(view, current) if not period_s or time.wall_s - time.clamp_to_past(at) < period_s
@@ -72,5 +71,5 @@ def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BA
 
 
 def next_try_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
-    """Return the wall time from which a failed check may move the group to nodes on which the group has failed."""
+    """Return the wall-clock time from which a failed node check may move the group to a node where it failed."""
     return time.clamp_to_past(current.at_s) + failover_backoff_s(view, group)

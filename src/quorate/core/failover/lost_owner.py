@@ -1,7 +1,7 @@
-"""Decide about a group whose owner was lost or came back as a new incarnation (behaviours 03 §8.5 and §12).
+"""Fail over a group whose owner was lost or came back as a new incarnation (behaviours 03 §8.5 and §12).
 
-`decide` calls this module only if the proof that nothing runs on the lost owner is as strong as the group requires. The
-group therefore needs no *stop* assignment, and can go directly to a new owner.
+`decide` calls this module only after the lost owner is fenced as the group requires. The group therefore needs no
+*stop* assignment, and can go directly to a new owner.
 """
 
 from __future__ import annotations
@@ -29,10 +29,7 @@ it has another release."""
 def decide_after_loss(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
-    """Decide which node gets a group whose owner was lost, and whether the group starts there.
-
-    The decision depends on the group's desired state and on how the owner was lost.
-    """
+    """Decide which node gets a group whose owner was lost, and whether the group starts there."""
     view = placement_state.view
     intent = view.intent(group.id)
     wanted = wants_online(intent)
@@ -64,9 +61,9 @@ def decide_after_loss(
 def _may_be_lost_too(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, node: int, time: DecisionTime
 ) -> bool:
-    """Return True if the group should wait until `node` is heard or declared down.
+    """Return True if the failover should wait until the unreachable target `node` responds or is declared down.
 
-    If the group were assigned to a lost node, it would need its proof for that node too, and so perhaps an operator.
+    Otherwise the group could be assigned to a dead node, which would then need fencing too, perhaps by an operator.
     """
     view = placement_state.view
     owner = view.authority.members.get(current.owner)
@@ -84,10 +81,6 @@ def _proof(placement_state: PlacementState, node: int) -> str:
 
 
 def _is_cold_start(placement_state: PlacementState, group: GroupSpec) -> bool:
-    """Return True if the group has had no new assignment since the cluster was formed (behaviours 03 §12).
-
-    The cold-start settings apply only to this first placement, not to later failovers.
-    """
     formed, known = placement_state.view.formed, placement_state.view.assignments.get(group.id)
     return formed is not None and known is not None and known.revision < formed.revision
 
@@ -100,9 +93,9 @@ def _requested_since_forming(placement_state: PlacementState, group: GroupSpec) 
 def wait_after_forming(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """After a cold start, let the group wait for its preferred node or last owner, which may still be booting.
+    """Return a result that makes the group wait for its preferred or last owner after a cold start, or None.
 
-    Otherwise the first node that is up would get all groups (ClusterGroupWaitDelay).
+    Otherwise the first node to boot would get all groups (ClusterGroupWaitDelay).
     """
     view = placement_state.view
     formed, cluster = view.formed, view.cluster
@@ -137,7 +130,7 @@ def wait_after_forming(
 
 
 def autostart_obstacle(placement_state: PlacementState, group: GroupSpec, *, cold: bool) -> Reason | None:
-    """Return why the cluster does not start the group although it should be online; None if the cluster starts it."""
+    """Return the setting, such as priority 0, that blocks the automatic start of a group; None if none does."""
     if group.is_core:
         return None
     if group.priority == 0:

@@ -1,8 +1,6 @@
-"""Find the maintenance that covers a group.
+"""Look up the maintenance mode that applies to a group, and so blocks automatic starts, stops and moves.
 
-While a group is in maintenance, the cluster does not start, stop or move it by itself. Maintenance can be set for the
-group, for its owner, or for the whole cluster, and is looked up in this order. An expired maintenance does not count,
-even if its record still exists.
+It can be set for the group, its owner, or the whole cluster, and is looked up in this order. Expired ones are ignored.
 """
 
 from __future__ import annotations
@@ -13,10 +11,7 @@ from quorate.model.resources.workload import Reason
 
 
 def find_maintenance(view: ClusterView, group: str, owner: int, wall_s: float) -> tuple[str, Maintenance] | None:
-    """Return the maintenance that covers the group, and its kind; None if the group is not in maintenance.
-
-    The kind of the maintenance is `group`, `node` or `cluster`.
-    """
+    """Return the scope (`group`, `node` or `cluster`) and record of a group's maintenance mode, or None."""
     cluster = view.cluster_intent
     found = (
         ("group", view.intent(group).maintenance),
@@ -27,7 +22,7 @@ def find_maintenance(view: ClusterView, group: str, owner: int, wall_s: float) -
 
 
 def maintenance_reason(view: ClusterView, group: str, owner: int, wall_s: float) -> Reason | None:
-    """Return which maintenance keeps the cluster from acting on the group; None if the group is not in maintenance."""
+    """Return a `Reason` that describes the maintenance mode of a group; None if it is not in maintenance."""
     covered = find_maintenance(view, group, owner, wall_s)
     if covered is None:
         return None
@@ -42,9 +37,6 @@ def maintenance_end_s(view: ClusterView, group: str, owner: int, wall_s: float) 
 
 
 def next_node_maintenance_end_s(view: ClusterView, wall_s: float) -> float | None:
-    """Return the wall-clock time at which the next node maintenance expires; None if none does.
-
-    The node can then take groups again.
-    """
+    """Return the earliest wall-clock time at which a node's maintenance mode expires; None if none does."""
     kept = (known.record.maintenance for known in view.node_intents.values())
     return min((one.until_s for one in kept if one is not None and one.until_s > wall_s), default=None)

@@ -1,7 +1,7 @@
-"""Decide about requested moves (behaviours 03 §10), rollbacks of failed moves, and unfit owners.
+"""Decide on requested moves (behaviours 03 §10), their rollback, and moves off unsuitable owners.
 
-A requested move is started, refused with a reason, queued or cancelled. It is no sign of a faulty group, so it does not
-count toward the failover limit. A move changes the node on which the group runs, but none of its settings.
+A requested move is started, refused with a reason, queued or cancelled. It does not count toward the failover limit,
+and changes no settings of the group.
 """
 
 from __future__ import annotations
@@ -79,7 +79,6 @@ def decide_move(
 
 
 def _cannot_start(placement_state: PlacementState, group: GroupSpec, current: Assignment) -> Reason | None:
-    """Return the rule that forbids the owner to run the group; None if the owner may run it or a part of it runs."""
     status = placement_state.view.group_status(current)
     if status is not None and any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
@@ -90,10 +89,10 @@ def _cannot_start(placement_state: PlacementState, group: GroupSpec, current: As
 def leave_unfit_owner(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group of which nothing runs, if its owner lacks a unit or a type, or is not a possible owner.
+    """Move a stopped group if its owner lacks a systemd unit or resource type, or is not a possible owner.
 
-    A group gets its owner before it has resources, and before the nodes have reported about them. Such an owner never
-    starts the group, so no failure would move it. The move does not count as a failover.
+    A group gets its owner before it has resources. An unsuitable owner never starts it, so no failure would move it.
+    The move does not count as a failover.
     """
     view = placement_state.view
     status = view.group_status(current)
@@ -116,7 +115,6 @@ def leave_unfit_owner(
 
 
 def _finish_request(current: Assignment, move: Move, reasons: tuple[Reason, ...]) -> DecisionResult:
-    """Finish a move request without a move, so that the group stays on its node."""
     return assignment_result(replace(current, reasons=(*current.reasons, *reasons)), current.owner, finishes_move=move)
 
 
@@ -132,7 +130,7 @@ def cancel_move(
 def return_after_failed_move(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group back if it did not come online after a move that is to be rolled back on failure."""
+    """Roll back a move that allows it, if the group failed to come online on the target node; otherwise None."""
     home = current.returns_to
     why = _failed_start(placement_state.view, current) if home and home != current.owner else None
     if why is None or placement_violation(placement_state, group, home) is not None:
@@ -145,9 +143,9 @@ def return_after_failed_move(
 
 
 def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
-    """Return why the group has definitely failed to start on its owner; None if it is online, or still may be.
+    """Return the definite failure of the group's start on its owner; None if it is online, or still may be.
 
-    Some failures cause no failover, for example that of a resource on probation. The group returns after these, too.
+    This includes failures that cause no failover, such as that of a resource on probation.
     """
     status, intent = view.group_status(current), view.intent(current.group)
     if (why := reason_to_leave(status, intent)) is not None:

@@ -17,7 +17,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, wants_online
 
 HOLD_SETTING_CODES: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
-"""The reasons for a hold that a setting caused. Such a hold ends only when a user starts the group."""
+"""Reason codes of settings that keep a group stopped (on hold) until a user starts it."""
 
 
 def hold_or_preempt(
@@ -28,11 +28,7 @@ def hold_or_preempt(
     why: tuple[Reason, ...],
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Decide about a group that no node can take now.
-
-    Groups of lower priority are preempted for it. Until there is capacity, the group is on hold on a node that is up,
-    or stays on its current node.
-    """
+    """Put a group that no node can take on hold, and preempt groups of lower priority to make room for it."""
     made_room, room_on_node = _preempt(placement_state, group, decision_time)
     _, against = choose_node(
         placement_state, group, "failover", owner=current.owner, without=frozenset({current.owner})
@@ -53,7 +49,7 @@ def decide_on_hold(
     status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Start a group on hold whose owner is up, as soon as a node can take it and no setting forbids the start."""
+    """Release a group from hold (kept stopped) as soon as a node can take it and no setting forbids its start."""
     view = placement_state.view
     intent = view.intent(group.id)
     if not wants_online(intent):
@@ -81,10 +77,7 @@ def decide_on_hold(
 def _preempt(
     placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
 ) -> tuple[tuple[Decision, ...], int]:
-    """Return the decisions that preempt groups of lower priority, and the node on which they free capacity.
-
-    The result is empty if preemption cannot free enough.
-    """
+    """Return the decisions that preempt other groups, and the node they free; `((), 0)` if that cannot help."""
     view, room = placement_state.view, plan_preemption(placement_state, group)
     if room is None:
         return (), 0

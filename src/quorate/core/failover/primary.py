@@ -50,14 +50,14 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason, Reso
 def insert_choose_phase(
     view: ClusterView, group: GroupSpec, current: Assignment, result: DecisionResult
 ) -> DecisionResult:
-    """Insert the phase *choose* if a decision gives the group to another owner or to a new incarnation.
+    """Turn a replicated group's change of owner into a primary election (assignment phase *choose*).
 
-    The replicas also report when a hold ends, because the owner of a group on hold need not have been the primary, and
-    if the owner has lost its data.
+    An election is also held when a hold ends, because the owner of a held group need not have been the primary, and if
+    the owner has lost its data.
     """
     spec = replicated_resource(view, group.id)
     if spec is None or spec.id not in view.replication:
-        return result  # nothing is replicated, or no data were created yet
+        return result  # nothing is replicated, or no data exists yet
 
     def changed(decision: Decision) -> Decision:
         made = decision.assignment
@@ -73,10 +73,10 @@ def insert_choose_phase(
 def leave_node_with_lost_data(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Stop a group whose owner has lost the data of its replica, so that the cluster chooses another primary.
+    """Stop a group whose owner has lost the data of its replica, so that the cluster elects another primary.
 
     Such an owner never starts the resource, so no failure would move the group. The group stops even if no other node
-    can take it now, because an operator can accept data loss only in the phase *choose*.
+    can take it now, because an operator can accept data loss only during the election.
     """
     view = placement_state.view
     spec, why = replicated_resource(view, group.id), primary_data_lost(view, current)
@@ -93,7 +93,7 @@ def leave_node_with_lost_data(
 def leave_never_primary_node(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group away from a node that should never have the primary, as soon as another node can take it.
+    """Move a group off a node that is configured as `never_primary`, as soon as another node can take it.
 
     A group gets there before it has resources, or because only this node had every change.
     """
@@ -147,10 +147,7 @@ def _with_newest_replica(
     accepted: Reason | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Give the group to the node with the most advanced replica, if that node may run the group.
-
-    `accepted` says who has accepted data loss. It is None if no change is lost.
-    """
+    """Assign the group to the most advanced replica's node. `accepted` says who accepted data loss, if any."""
     view = placement_state.view
     policy = durability_policy_of(view, found.spec)
     positions = without_never_primary(found.record, found.positions, policy)
@@ -184,11 +181,11 @@ def _with_newest_replica(
 
 
 def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -> Reason | None:
-    """Return why changes may be lost under this assignment; None if the group must wait for the missing replicas.
+    """Return who or what has accepted data loss; None if the group must wait for the missing replicas.
 
-    An operator's decision holds only if each previous primary is proved to have stopped. A primary that is only paused
-    could acknowledge more changes when it resumes, and the operator has not accepted their loss. The setting
-    `acceptable_loss` covers those changes too, so it needs no stronger proof than the group requires anyway.
+    An operator's decision holds only if each previous primary is confirmed stopped. A primary that is only paused could
+    acknowledge more changes when it resumes, and the operator has not accepted their loss. The setting
+    `acceptable_loss` covers those changes too, so it needs no stronger fencing than the group requires anyway.
     """
     if spec.acceptable_loss == "any":
         return Reason(code="loss_acceptable", subject=spec.name)

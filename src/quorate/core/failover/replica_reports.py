@@ -15,19 +15,19 @@ from quorate.model.resources.replication import Position, ReplicaStatus, Replica
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 REPORT_TIMEOUT_S: Final = 30.0
-"""How long a replica on a node that is up has to report, before the group continues without it.
+"""How long a primary election waits for a replica on a live node to report its replication position.
 
 A replica reports within a second. After a crash of its machine it needs longer, because it first replays its log."""
 
 STANDBY_REPORT_TIMEOUT_S: Final = 1.0
-"""How long the choice waits for healthy replicas whose reports it does not need.
+"""How long a primary election waits for healthy replicas whose positions it does not strictly need.
 
 In a switchover, the previous primary can report first. Without the other reports, it would be chosen again, or the
 new primary would have it as its only standby, and wait for its restart."""
 
 
 class ReplicaReports(LocalValue, kw_only=True):
-    """The positions that the replicas of one resource have reported under the current assignment."""
+    """The replication positions that a resource's replicas have reported for the current primary election."""
 
     spec: ResourceSpec
     record: ReplicationRecord
@@ -42,9 +42,9 @@ def replicated_resource(view: ClusterView, group: str) -> ResourceSpec | None:
 
 
 def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | None:
-    """Return the reports under the assignment `current` of the phase *choose*; None if nothing is replicated.
+    """Return the positions that replicas have reported for a primary election; None if nothing is replicated.
 
-    Only nodes that are up count: a replica that has reported and then died can no longer be chosen.
+    Replicas on nodes that are down are ignored, because they cannot be promoted.
     """
     spec = replicated_resource(view, current.group)
     known = view.replication.get(spec.id) if spec is not None else None
@@ -60,7 +60,7 @@ def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | 
 def report_deadline_s(
     view: ClusterView, current: Assignment, found: ReplicaReports, decision_time: DecisionTime
 ) -> float:
-    """Return the wall-clock deadline for replicas that are up but have not reported; 0.0 if there are none."""
+    """Return until when (wall clock) a primary election waits for live replicas; 0.0 if all have reported."""
     up, statuses = view.authority.up(), view.replicas.get(found.spec.id, {})
     silent = (
         node
@@ -79,9 +79,9 @@ def report_deadline_s(
 
 
 def awaits_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
-    """Return True if a healthy standby of the previous primary has not reported yet.
+    """Return True if a primary election still lacks the position of a healthy standby.
 
-    After a switchover, the previous primary counts too. Otherwise the new one would start without this standby.
+    In a switchover, this includes the previous primary. Otherwise the new one would start without this standby.
     """
     members = {node for one in found.record.durability[-1:] for node in one.setting.members}
     members |= {one.primary for one in found.record.durability[-1:] if cause in {"moved", "drained", "failback"}}
@@ -92,14 +92,14 @@ def awaits_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> boo
 
 
 def missing_reasons(view: ClusterView, found: ReplicaReports) -> tuple[Reason, ...]:
-    """Return the reasons that name the replicas for which the group waits."""
+    """Return a `Reason` for each missing replica report or lost replica that blocks a primary election."""
     missing = tuple(_missing_reason(view, found.spec, one) for one in found.missing)
     lost = nodes_that_lost_data(view, found.spec) if missing else ()
     return (*missing, *(Reason(code="replica_data_lost", node=node, subject=found.spec.name) for node in lost))
 
 
 def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ...]:
-    """Return the nodes that are up and should have acknowledged changes, but whose data are missing or older."""
+    """Return the live nodes whose replica should hold acknowledged changes, but is missing or rolled back."""
     known = view.replication.get(spec.id)
     return tuple(
         node

@@ -1,7 +1,4 @@
-"""Find the nodes for which only an operator could give the proof that a group requires (design §4).
-
-The cluster status shows these nodes.
-"""
+"""Find the nodes that cannot be fenced automatically as their groups require, and so need an operator."""
 
 from __future__ import annotations
 
@@ -14,12 +11,12 @@ from quorate.model.resources.proofs import ProofLevel
 
 
 def missing_secrets(device: FenceDevice) -> tuple[str, ...]:
-    """Return the secret parameters of a device whose values are missing, for example after a restore."""
+    """Return the names of a fence device's secret parameters that have no value, as after a restore."""
     return tuple(sorted(name for name, secret in device.secrets.items() if secret.missing))
 
 
 def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool:
-    """Return True if the cluster can get proof of this level for a lost `node` without an operator."""
+    """Return True if a fence device or watchdog can stop a lost `node` as `level` requires, with no operator."""
     # A fence device gives the strongest proof, but it does not work without its password.
     if any(not any(missing_secrets(device) for device in level) for level in fence_levels(view, node)):
         return True
@@ -29,7 +26,7 @@ def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool
 
 
 def nodes_without_automatic_proof(view: ClusterView, group: str) -> tuple[int, ...]:
-    """Return the possible owners of the group for which the required proof would need an operator."""
+    """Return the group's possible owners that only an operator could confirm as stopped after their loss."""
     level = required_level(view, group)
     if level == "lease":
         return ()

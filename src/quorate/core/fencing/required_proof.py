@@ -1,9 +1,9 @@
-"""Decide whether the proof for a lost owner is strong enough for its groups to start elsewhere (design §4).
+"""Decide whether a lost owner is fenced well enough for its groups to start elsewhere (design §4).
 
-Every silent node is declared down in the same way, and its member record names the proof. A group may require a
-stronger one. Such a group keeps its lost owner until the record gets a stronger proof, or until the node is back in a
-new incarnation. A node is admitted only after all resources of its previous incarnation have stopped (design §4 rule
-13).
+A node's member record names the *proof*: the evidence that it has stopped, such as an expired lease, a watchdog reset
+or a fence device. A group may require stronger evidence. It then keeps its lost owner until the record has that, or
+until the node is back in a new incarnation. A node is admitted only after all resources of its previous incarnation
+have stopped (rule 13).
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ PROOF_STRENGTH: Final[dict[Proof, int]] = {
     "fenced": 2,
     "confirmed": 2,
 }
-"""The strength of each proof, as an index into `PROOF_LEVELS`.
+"""Strength of each kind of evidence that a node has stopped, as an index into `PROOF_LEVELS`.
 
 *released* and *ended* are strong, because the node's sentinel has verified that all its resources stopped."""
 
 
 class MissingProof(LocalValue):
-    """The proof that a group requires, and the weaker one that exists for its lost owner."""
+    """A lost node whose evidence of having stopped (`proof`) is weaker than the required proof level."""
 
     node: int
     proof: Proof
@@ -41,19 +41,18 @@ class MissingProof(LocalValue):
 
 
 def proof_satisfies(proof: Proof, level: ProofLevel) -> bool:
-    """Return True if `proof` is at least as strong as `level` requires."""
+    """Return True if `proof`, the evidence that a node has stopped, meets the proof level `level`."""
     return PROOF_STRENGTH[proof] >= PROOF_LEVELS.index(level)
 
 
 def proof_for_resource(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
-    """Return the proof level that a resource requires. For a systemd unit, it depends on what the nodes report."""
+    """Return the proof level that a resource requires. For a systemd unit, it depends on the nodes' reports."""
     if _is_on_replicated_disk(view, spec):
-        return "lease"  # each node writes to its own disk (decision 0267)
+        return "lease"  # each node writes to a separate disk (decision 0267)
     return "watchdog" if spec.required_proof == "lease" and why_stop_is_needed(view, spec) else spec.required_proof
 
 
 def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:
-    """Return True if a resource is a File System on the device of a Replicated Disk of its group."""
     return spec.type == "file_system" and any(
         one.type == REPLICATED_DISK and spec.properties.get("device") == device_of(one.properties.get("minor"))
         for one in view.resources_of.get(spec.group, {}).values()
@@ -61,14 +60,14 @@ def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:
 
 
 def required_level(view: ClusterView, group: str) -> ProofLevel:
-    """Return the strongest proof that the settings of a group or one of its resources require."""
+    """Return the strongest proof level (lease, watchdog or fenced) that a group or its resources require."""
     known = view.groups.get(group)
     levels = [proof_for_resource(view, spec) for spec in view.resources_of.get(group, {}).values()]
     return max([known.record.required_proof if known is not None else "lease", *levels], key=PROOF_LEVELS.index)
 
 
 def missing_proof(view: ClusterView, group: str) -> MissingProof | None:
-    """Return the missing proof if the group's owner was lost and the proof for it is too weak; otherwise None."""
+    """Return the shortfall if the group's owner is down but not yet fenced as the group requires; else None."""
     known = view.assignments.get(group)
     if known is None or group not in view.groups:
         return None
@@ -82,11 +81,11 @@ def missing_proof(view: ClusterView, group: str) -> MissingProof | None:
 
 
 def missing_proofs_for_loss(view: ClusterView, group: str) -> tuple[MissingProof, ...]:
-    """Return the missing proofs for the lost nodes on which a previous primary of the group may still run.
+    """Return the lost former primaries of the group that must be fenced before data loss can be accepted.
 
     A primary without standbys acknowledges changes alone. If it was only paused, it does so again when it resumes, and
-    no sealed replica can prevent that. So an expired lease is not enough to accept data loss. The group's owner need
-    not be the primary, because a group on hold can get another owner.
+    no other replica can prevent that. So an expired lease is not enough. The group's owner need not be the primary,
+    because a group on hold can get another owner.
     """
     found = (view.replication.get(resource) for resource in view.resources_of.get(group, {}))
     nodes = {one.primary for known in found if known is not None for one in known.record.durability}
@@ -99,16 +98,15 @@ def missing_proofs_for_loss(view: ClusterView, group: str) -> tuple[MissingProof
 
 
 def groups_that_need_proof(view: ClusterView, node: int) -> tuple[str, ...]:
-    """Return the ids of the groups that would benefit from a stronger proof that nothing runs on `node`.
+    """Return the ids of the groups that would benefit from fencing the lost `node`.
 
-    These are the groups that wait for the proof, and those with a previous primary on this node. If replicas are
-    missing, data loss cannot be accepted without the proof.
+    They either wait for that, or had a primary on the node, so that data loss cannot be accepted before.
     """
     previous = {group for group in view.groups if any(one.node == node for one in missing_proofs_for_loss(view, group))}
     return tuple(sorted(previous.union(groups_waiting_for_proof(view, node))))
 
 
 def groups_waiting_for_proof(view: ClusterView, node: int) -> tuple[str, ...]:
-    """Return the ids of the groups that wait for a stronger proof that nothing runs on `node`."""
+    """Return the ids of the groups that cannot fail over until their lost owner `node` is fenced."""
     found = (group for group, known in sorted(view.assignments.items()) if known.record.owner == node)
     return tuple(group for group in found if missing_proof(view, group) is not None)

@@ -1,10 +1,8 @@
 """Decide which nodes must be fenced, which node calls the fence agents, and with which devices in which order.
 
-The rules are design §4 rule 10 and decision 0061. A node is fenced because of the suspicion in its record, so never
-before the suspicion was committed. The author of the suspicion calls the fence agents, and so does the coordinator, in
-case the author is lost. The node may then be fenced twice, which does no harm.
-
-`node.tasks.fencing` calls the fence agents for the nodes that this module returns.
+A node is fenced only after the suspicion that it is down was committed to its member record (design §4 rule 10,
+decision 0061). The node that wrote the suspicion calls the fence agents (`node.tasks.fencing`), and so does the
+coordinator, in case that node is lost. Fencing a node twice does no harm.
 """
 
 from __future__ import annotations
@@ -29,12 +27,12 @@ FenceLevel = tuple[FenceDevice, ...]
 
 
 class FenceTarget(LocalValue):
-    """A node that must be fenced, with its incarnation and the suspicion against it."""
+    """A node that must be fenced, with its incarnation and the id of the record that suspects it to be down."""
 
     node: int
     incarnation: str
     suspicion: str
-    """The id of the suspicion; empty if the node is down already, but a group waits for a stronger proof."""
+    """Id of the suspicion record; empty if the node is already declared down, but a group waits for fencing."""
 
 
 def fence_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
@@ -71,10 +69,7 @@ def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarg
 
 
 def _is_back(view: ClusterView, record: MemberRecord) -> bool:
-    """Return True if a suspected node is running again and asks to be admitted.
-
-    All resources of its previous incarnation have then stopped.
-    """
+    """Return True if a suspected node has restarted and asks to join, so that its old resources have stopped."""
     join_request = view.authority.joins.get(record.node)
     return join_request is not None and join_request.record.incarnation != record.incarnation
 
@@ -82,9 +77,9 @@ def _is_back(view: ClusterView, record: MemberRecord) -> bool:
 def wait_before_fencing_s(view: ClusterView, target: FenceTarget, timings: Timings) -> float:
     """Return how long a node must have been suspected before a fence agent is called, in seconds.
 
-    If only its heartbeats are blocked, the node is alive and clears the suspicion through the store. It gets two commit
-    timeouts for that. A node whose heartbeats have long been blocked gets one lease time. After that, it has cleared
-    the suspicion, or runs nothing.
+    If only its heartbeats are blocked, the node is alive and clears the suspicion through etcd. It gets two commit
+    timeouts for that. A node whose heartbeats have long been blocked gets one lease duration. After that, it has
+    cleared the suspicion, or runs nothing.
     """
     if not target.suspicion:
         return 0.0
@@ -101,9 +96,9 @@ def fence_action(level: FenceLevel, device: FenceDevice) -> FenceAction:
 
 
 def is_still_target(view: ClusterView, target: FenceTarget) -> bool:
-    """Return True if the target must still be fenced, because it is still suspected.
+    """Return True if the target must still be fenced: it is still suspected, or down with groups waiting for it.
 
-    A node that is down remains a target while a group waits for a stronger proof, unless the node asks to be admitted.
+    A node that is down and asks to join again is no longer a target.
     """
     node = target.node
     known = view.authority.members.get(node)
@@ -113,10 +108,7 @@ def is_still_target(view: ClusterView, target: FenceTarget) -> bool:
 
 
 def is_unchanged(record: MemberRecord, target: FenceTarget) -> bool:
-    """Return True if the record still shows the target's incarnation and the suspicion against it.
-
-    For a target without a suspicion, the record must say that the node is down, and have no attestation.
-    """
+    """Return True if a node's member record is still in the state for which `target` was chosen for fencing."""
     suspicion = record.suspicion
     if not target.suspicion:
         return record.state == "down" and record.incarnation == target.incarnation and record.attestation is None

@@ -2,8 +2,8 @@
 
 A sentinel feeds its watchdog only while its lease is valid or after all resources have stopped. So if resources still
 run on a node that was declared down because its lease expired, its watchdog is no longer fed. One timeout later, on the
-coordinator's clock, the watchdog has reset the node. The coordinator then replaces the proof *lease over* with
-*watchdog* in the node's record. Groups that only require an expired lease have moved long before.
+coordinator's clock, the watchdog has reset the node. The coordinator then records that in the node's member record
+(`proof`), which releases the groups that require watchdog fencing.
 
 Each node reports its watchdog timeout for its current incarnation. A new coordinator restarts the timer.
 """
@@ -37,10 +37,7 @@ class WatchdogTimers:
         self._begun.clear()
 
     def step(self, view: ClusterView, now: float) -> tuple[Transaction, float | None]:
-        """Return a transaction that records which lost nodes their watchdogs have reset, and when to call `step` again.
-
-        The transaction is empty if no new reset is certain.
-        """
+        """Return a transaction (often empty) that records completed watchdog resets, and the next timer's deadline."""
         coordinator = view.authority.coordinator
         waiting = {}
         for node, known in view.authority.members.items():

@@ -1,7 +1,8 @@
 """Predict what would happen if a node, a site or the quorum resource were lost.
 
-The lost nodes are declared down in a copy of the cache. Each gets the strongest proof that needs no operator: from its
-fence device, its watchdog, or its lease. If the coordinator is lost, another node that is up takes over its role.
+The lost nodes are declared down in a copy of the cache, each with the strongest automatic evidence that it has stopped:
+fencing, watchdog or lease expiry. If the coordinator is lost, another node takes over its role.
+
 Without quorum no node can decide, so the groups of lost nodes do not restart. The groups on other nodes keep running
 only if those nodes can still renew their leases.
 """
@@ -30,11 +31,11 @@ class LossForecast(LocalValue):
     keeps_majority: bool
     prediction: Prediction
     further: int
-    """How many more voters, whichever they are, may be lost after this loss; negative if quorum is already lost."""
+    """How many more voter failures the cluster tolerates after this loss; negative if quorum is already lost."""
     missing_proof: tuple[str, ...]
     """Ids of the groups that would wait until an operator confirms that a lost node is off."""
     moved: tuple[ForecastStep, ...]
-    """One step for each group that would move, go on hold, offline or online: its first and its final state."""
+    """The net effect on each group that would move, go on hold, stop or start."""
     commits_wait: tuple[str, ...]
     """Ids of the groups that would keep their primary, but lose a standby without which their commits block."""
 
@@ -47,9 +48,9 @@ def predict_loss(
     *,
     needs_majority: bool = True,
 ) -> LossForecast:
-    """Return what would happen if the nodes in `lost`, or the quorum resource (`QUORUM_VOTER`), were lost now.
+    """Predict the effects of losing the nodes in `lost`, which may include the quorum resource (`QUORUM_VOTER`).
 
-    If `needs_majority` is False, the cluster counts as able to decide without these voters.
+    If `needs_majority` is False, the cluster is assumed to keep its quorum.
     """
     lost_voters = tuple(sorted(set(lost)))
     keeps = not needs_majority or keeps_quorum_without(view, lost_voters)
@@ -80,7 +81,7 @@ def predict_loss(
 
 
 def _moved(before: ClusterView, after: ClusterView, found: Prediction) -> Iterator[ForecastStep]:
-    """Return one step for each group, from its first to its last node, even if the group would take several steps."""
+    """Yield one step per group, from its first to its last node, merging any intermediate steps."""
     steps: dict[str, list[ForecastStep]] = {}
     for step in found.steps:
         if not step.anyway:

@@ -25,10 +25,10 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import GroupSpec, wants_online
 
 MAX_FORECASTS: Final = 1000
-"""The limit for nodes times groups, above which the search replaces the forecasts. That many take a tenth of a
-second, or about a second if all nodes are full."""
+"""The largest product of nodes and groups that is fully simulated; above it, an approximate search is used. This
+size takes 0.1 s, or about 1 s if all nodes are full."""
 MAX_CHECKS: Final = 20_000
-"""How many nodes, and groups on them, one search may check. That takes at most a third of a second."""
+"""The work limit of one search for failover targets, in nodes and groups examined. It takes about 0.3 s at most."""
 
 
 class GroupsWithoutTarget(LocalValue):
@@ -40,10 +40,10 @@ class GroupsWithoutTarget(LocalValue):
 
 
 def find_groups_without_target(view: ClusterView, decision_time: DecisionTime) -> GroupsWithoutTarget:
-    """Return the groups that would be offline after the loss of their node or of another one.
+    """Return, for each node, the groups that would stay offline after its loss, for lack of a failover target.
 
-    Groups that wait for an operator by design are left out: their priority is 0, or they require a proof that only an
-    operator can give. Loss of quorum is left out too, because the status reports it separately.
+    Omits groups that wait for an operator by design (priority 0, or manual confirmation that the node is off). Ignores
+    the loss of quorum, which the status reports separately.
     """
     up = view.authority.up().keys() & view.nodes.keys()
     if len(up) * len(view.groups) > MAX_FORECASTS:
@@ -62,7 +62,7 @@ def find_groups_without_target(view: ClusterView, decision_time: DecisionTime) -
 
 
 def search_groups_without_target(view: ClusterView, wall_s: float, max_checks: int = MAX_CHECKS) -> GroupsWithoutTarget:
-    """Return the groups that no other node could take, as far as `max_checks` checks are enough to find them."""
+    """Find groups without a failover target by an approximate search that stops after `max_checks` placement checks."""
     search = _TargetSearch(PlacementState(view, wall_s), max_checks)
     found: dict[int, list[str]] = {}
     left_out = 0
@@ -83,14 +83,12 @@ def search_groups_without_target(view: ClusterView, wall_s: float, max_checks: i
 
 @dataclass(slots=True)
 class _TargetSearch:
-    """The state of one search for groups without a failover target."""
-
     placement_state: PlacementState
     checks_left: int
     nodes: list[int] = field(init=False)
     """Nodes that can take groups, least loaded first."""
     known: dict[tuple[object, ...], bool] = field(default_factory=dict)
-    """For each owner and set of demands: whether another node could take a group with these demands."""
+    """Cached results, by owner and placement requirements: whether another node could take such a group."""
     lowest: dict[int, int] = field(default_factory=dict)
     """For each node: the lowest priority of its groups; -1 if one of its groups is on hold."""
 
@@ -121,7 +119,6 @@ class _TargetSearch:
         return self.known[shape]
 
     def _can_take(self, group: GroupSpec, requirements: Requirements, node: int, preempts: bool) -> bool:
-        """Return True if the node has room for the group, or if groups of lower priority could make room there."""
         self.checks_left -= 1
         against = violated_constraint(self.placement_state, group, node, requirements)
         if against is None or not preempts or against.code != "lacks_capacity":

@@ -1,4 +1,4 @@
-"""Predict what a group's replicas report when the cluster chooses a primary, and what would delay its clients."""
+"""Predict the replicas' reports during the selection of a new primary, and what would delay the failover."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from quorate.model.resources.workload import Assignment, Reason
 
 
 def predicted_reports(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
-    """Yield the key and the expected status of each replica, for the *choose* assignment `assignment`.
+    """Yield the store key and predicted status of each replica, for a group that is selecting a new primary.
 
-    Every intact replica on a node that is up reports. The replicas on which the primary relies have all changes
-    (decision 0202), and so do all its standbys if it was stopped cleanly. A replica that lags far behind is expected to
-    have less, unless no other one is left.
+    Every intact replica on a live node reports. Synchronous standbys have all changes (decision 0202); after a clean
+    stop of the primary, all standbys do. A replica that lags far behind is expected to have fewer, unless it is the
+    only one.
     """
     spec = replicated_resource(view, assignment.group)
     known = view.replication.get(spec.id) if spec is not None else None
@@ -43,7 +43,7 @@ def predicted_reports(view: ClusterView, assignment: Assignment) -> Iterator[tup
 
 
 def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:
-    """Return the groups whose primary still runs in `after`, but whose commits have begun to block."""
+    """Return the groups whose primary still runs in `after`, but has lost a standby that its commits require."""
     specs = (after.resources[one].record for one in after.replication.keys() & after.resources.keys())
     return tuple(
         sorted(spec.group for spec in specs if missing_standbys(after, spec) and not missing_standbys(before, spec))
@@ -51,7 +51,7 @@ def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> 
 
 
 def failover_delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
-    """Yield what clients would wait for, before and after this choice is written."""
+    """Yield what would delay clients in a failover to the `chosen` primary: lagging replicas, or too few standbys."""
     spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
     statuses = replica_statuses(view, spec.id)
     quick = {

@@ -40,7 +40,7 @@ MAX_ROUNDS: Final = 400
 
 
 class ForecastStep(LocalValue):
-    """Says what would happen to one group: one decision about the group, or one action of its owner.
+    """One predicted event for a group: a decision of the coordinator, or an action of the group's owner.
 
     - *place*: a group gets its first owner
     - *move*: the group goes from `source` to `target`
@@ -60,7 +60,7 @@ class ForecastStep(LocalValue):
     anyway: bool = False
     """True if the step would also happen without the predicted change."""
     delays: tuple[Reason, ...] = ()
-    """What the clients of a database would wait for, beyond the stop and the start."""
+    """What would delay the clients of a replicated database, in addition to its stop and start."""
 
 
 class UnservedGroup(LocalValue):
@@ -84,16 +84,16 @@ class Prediction(LocalValue):
 
 
 class Baseline(LocalValue):
-    """What would happen without any change. Several predictions for the same cache can share it."""
+    """The forecast for the unchanged cluster. Several predictions from the same cluster state can share it."""
 
     steps: frozenset[tuple[str, StepKind, int, int]]
-    """The steps that would happen anyway."""
+    """The events that would happen without any change, as (group, kind, source node, target node)."""
     incomplete: frozenset[str]
     """Groups that should be online now, but are not."""
 
 
 def predict_baseline(current_view: ClusterView, decision_time: DecisionTime) -> Baseline:
-    """Return what would happen without any change, to tell it apart from the effects of a change."""
+    """Forecast the unchanged cluster, so that the effects of a change can be told apart from it."""
     steps = _Simulation(current_view.copy_with_writes(()), decision_time).forward(leads=True).steps
     return Baseline(
         frozenset((step.group, step.what, step.source, step.target) for step in steps),
@@ -136,7 +136,6 @@ def _waits_now(placement_state: PlacementState, group: str, decision_time: Decis
 
 
 def _is_incomplete(view: ClusterView, group: str) -> bool:
-    """Return True if a resource of the group should be online but is not."""
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
     if is_clone_instance(group) or view.groups[group].record.is_cloned:  # one working instance is enough
@@ -146,8 +145,6 @@ def _is_incomplete(view: ClusterView, group: str) -> bool:
 
 
 class _Simulation:
-    """Runs one prediction on its own copy of the cache."""
-
     def __init__(self, view: ClusterView, decision_time: DecisionTime) -> None:
         self.view = view
         # new records need a revision that is later than the revisions of the change
@@ -208,7 +205,7 @@ class _Simulation:
         return Prediction(tuple(self.steps), unserved, settled, waiting)
 
     def _declare_down_confirmed(self) -> None:
-        """Declare down the silent nodes that were reported as off (rule 10)."""
+        """Declare down the unreachable nodes that are confirmed to be powered off (rule 10)."""
         records: list[tuple[str, Value]] = []
         for node, known in sorted(self.view.authority.up().items()):
             attestation = attestation_of(known.record)
@@ -220,7 +217,7 @@ class _Simulation:
         self._write(records)
 
     def _admit_needed_nodes(self) -> bool:
-        """Admit the nodes that wait in quarantine and are needed now. Return True if there is one."""
+        """Admit the quarantined nodes that are now needed. Return True if there were any."""
         view, wall_s = self.view, self.decision_time.wall_s
         records: list[tuple[str, Value | None]] = []
         for node in waiting_in_quarantine(view, wall_s):
@@ -233,16 +230,12 @@ class _Simulation:
         return bool(records)
 
     def _stop_empty_nodes(self) -> bool:
-        """Stop the nodes that are being stopped, after their groups have left (behaviours 02 §7.4).
-
-        Return True if at least one node was stopped.
-        """
+        """Stop the nodes that are shutting down (behaviours 02 §7.4). Return True if there were any."""
         stopping_nodes = [node for node in sorted(self.view.authority.up()) if self.view.node_intent(node).stopping]
         self._stop_nodes(stopping_nodes, "released")
         return bool(stopping_nodes)
 
     def _stop_nodes(self, nodes: Iterable[int], proof: Proof) -> None:
-        """Let these nodes stop their groups, and declare the nodes down."""
         records: list[tuple[str, Value]] = []
         for node in nodes:
             record = self.view.authority.members[node].record
@@ -257,16 +250,11 @@ class _Simulation:
                 self._execute(group, altered(assignment, phase="stop"))
 
     def _has_coordinator(self) -> bool:
-        """Return True if a node is up and has a majority, so that it can decide as coordinator."""
         return bool(self.view.authority.up()) and (
             not self.view.authority.voters or keeps_quorum_without(self.view, frozenset())
         )
 
     def _why(self, group: str) -> tuple[Reason, ...]:
-        """Return what the group waits for.
-
-        The result includes why the group is on hold, and `no_majority` if the cluster has no coordinator.
-        """
         known = self.view.assignments.get(group)
         held = known.record.reasons if known is not None and known.record.phase == "hold" else ()
         nobody = () if self.decided else (Reason(code="no_majority"),)
@@ -309,14 +297,12 @@ class _Simulation:
             self._add_step(made, "stay" if previous.owner == made.owner else "move", previous.owner, made.owner)
 
     def _add_delays(self, decision: Decision) -> None:
-        """Add the delays of a choice of a primary to the step that has led to it."""
         if decision.new_primary is not None:
             group = decision.assignment.group
             last = max(at for at, step in enumerate(self.steps) if step.group == group and not step.resources)
             self.steps[last] = replace(self.steps[last], delays=tuple(failover_delays(self.view, decision.new_primary)))
 
     def _has_stopped_for(self, choice: Assignment) -> bool:
-        """Return True if the choice of a primary is the second half of a move, whose first step was reported."""
         decided = [step for step in self.steps if step.group == choice.group and step.what not in {"stop", "start"}]
         return choice.phase == "choose" and [(step.what, step.target) for step in decided[-1:]] == [("move", choice.to)]
 
@@ -326,7 +312,6 @@ class _Simulation:
     # ---------------------------------------------------------------- owners
 
     def _execute_assignments(self, groups: Iterable[str]) -> None:
-        """Let the live owners of these groups execute their assignments instantly."""
         statuses: list[tuple[str, Value]] = []
         for group in sorted(groups):
             known = self.view.assignments.get(group)
@@ -339,7 +324,6 @@ class _Simulation:
         self._write(statuses)
 
     def _execute(self, group: str, assignment: Assignment) -> Value:
-        """Execute an assignment as its owner would, and return the owner's final status of the group."""
         status, done = simulate_assignment(self.view, assignment, self.decision_time.wall_s)
         self.steps += [
             ForecastStep(group, one.what, assignment.owner, assignment.owner, resources=one.resources) for one in done

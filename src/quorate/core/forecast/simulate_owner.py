@@ -27,16 +27,16 @@ FINAL_STATE: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online
 
 
 class OwnerAction(LocalValue):
-    """Resources that the owner stops or starts, in order."""
+    """A predicted action of a group's owner: the resources that it stops or starts, in order."""
 
     what: Literal["stop", "start"]
     resources: tuple[str, ...]
 
 
 def has_nothing_to_do(view: ClusterView, assignment: Assignment) -> bool:
-    """Return True if the owner would do nothing: the group is in its desired state, and no change is requested.
+    """Return True if a group is already in its desired state, so that its owner need not be simulated.
 
-    This is only a fast path. The result can be False although the owner would do nothing.
+    This is only a fast path: it may return False although the owner would do nothing.
     """
     status = view.group_status(assignment)
     members, intent = view.resources_of.get(assignment.group, {}), view.intent(assignment.group)
@@ -61,7 +61,7 @@ def _handled_fail_request(status: GroupStatus, resource: str) -> str:
 def simulate_assignment(
     view: ClusterView, assignment: Assignment, wall_s: float
 ) -> tuple[GroupStatus, tuple[OwnerAction, ...]]:
-    """Return the status that a group's owner reports after `assignment`, and what it stops and starts."""
+    """Simulate a group's owner executing `assignment`. Return the group's final status, and the stops and starts."""
     run = GroupRun(assignment.group)
     last_status = view.facts.get((assignment.owner, assignment.group))
     if last_status is not None and last_status.record.incarnation == assignment.incarnation:
@@ -116,7 +116,6 @@ def simulate_assignment(
 
 
 def _simulate_host(run: GroupRun, command: Command) -> OwnerAction | None:
-    """Execute a command as the resource host would. Return None if nothing stops or starts."""
     match command:
         case BringOnline(spec=spec):
             run.record_state(spec.id, "online", "")

@@ -8,7 +8,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 class BringOnline(LocalValue):
-    """Command: bring the resource online under the assignment with the number `token`."""
+    """Command: start the resource. `token` is the group's assignment number, used as a fencing token."""
 
     spec: ResourceSpec
     token: int
@@ -25,7 +25,7 @@ class TakeOffline(LocalValue):
     token: int
     reason: str
     to: int = 0
-    """The number of the node to which the group moves. 0 if it stays, or if the node is not chosen yet."""
+    """The node to which the group moves; 0 if it stays, or if the target is not chosen yet."""
 
 
 class ForceOffline(LocalValue):

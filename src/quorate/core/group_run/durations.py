@@ -18,7 +18,7 @@ LIVE_MIGRATION_PROPERTY: Final = "migrate_to"
 
 
 class Durations(LocalValue):
-    """How long the last start and the last stop of a resource took. 0: not known."""
+    """How long the last start and the last stop of a resource took, in milliseconds; 0 if unknown."""
 
     start_ms: int
     stop_ms: int
@@ -69,12 +69,10 @@ def interruption_ms(
 
 
 def _earlier(spec: ResourceSpec) -> set[str]:
-    """Return the resources that start before this one and stop after it."""
     return {*spec.starts_after, *(provider for part in spec.depends_on for provider in part)}
 
 
 def _longest_ms(steps: Iterable[tuple[str, int]], waits_for: Mapping[str, set[str]]) -> int:
-    """Return when the last step ends, if each resource waits for earlier steps of others."""
     ends_ms: dict[str, int] = {}
     for resource, each_ms in steps:
         ends_ms[resource] = each_ms + max((ends_ms.get(other, 0) for other in waits_for.get(resource, ())), default=0)

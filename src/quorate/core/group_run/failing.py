@@ -1,4 +1,4 @@
-"""Decide when a running resource counts as failed, and when its group should leave the node (behaviours 03 §7)."""
+"""Decide when a running resource has failed, and when its group should fail over (behaviours 03 §7)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason
 from quorate.model.text.formatting import pluralize
 
 EMBEDDED_FAILURE_WINDOW_S: Final = 3600.0
-"""A second embedded failure within this many seconds is final, and gets no restart (behaviours 03 §14.3)."""
+"""If something inside a resource fails twice within this many seconds, the resource gets no restart."""
 
 
 def terminate_failed(
@@ -26,10 +26,9 @@ def terminate_failed(
     intent: GroupIntent,
     ignored_failures: frozenset[str],
 ) -> list[Command]:
-    """Terminate the resources with a requested failure, an embedded failure, or a failed health check.
+    """Return commands that kill resources which failed a health check, failed internally, or a user set failed.
 
-    These resources then count as failed. `ignored_failures` are the resources in maintenance, for which embedded
-    failures and failed health checks are ignored.
+    `ignored_failures` are the resources in maintenance, for which only a user's request has an effect.
     """
     found: list[Command] = []
     waits_for_network = any(runs[resource].flags.waits_for_network for resource in members)
@@ -63,7 +62,7 @@ def _suspend_check(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool
 
 
 def _fail_by_check(spec: ResourceSpec, run: ResourceRun, now: float) -> None:
-    """Fail a resource if its health check has failed. A check that has never passed is probably wrong itself."""
+    """Mark a resource failed if its health check fails, unless the check never passed and may be misconfigured."""
     check = run.check
     if check is None or check.state != "failed" or not run.check_is_proven:
         return
@@ -93,7 +92,7 @@ def failover_reason(
     *,
     is_first_start: bool,
 ) -> Reason | None:
-    """Return why the group should fail over, if a resource that it needs has no restart left; otherwise None.
+    """Return the reason for a failover if a resource that the group needs has no restart left; else None.
 
     `is_first_start` is True if the group has not worked since a user started it.
     """
@@ -121,11 +120,11 @@ def failover_reason(
 def _may_try_other_nodes(
     members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], run: ResourceRun, *, is_first_start: bool
 ) -> bool:
-    """Return True if a resource on probation may cause a failover.
+    """Return True if a resource that was never online with its current settings may cause a failover.
 
-    Its settings may be wrong, so the administrator has until the first late retry to correct them. A resource that has
-    never worked moves no group that serves without it. Nor does it move a group with replicas, because the only copy of
-    their data may be here (decision 0271).
+    The settings may be wrong, so the administrator has until the first delayed retry to correct them. A resource that
+    has never worked moves no group that serves without it. Nor does it move a group with replicas, because the only
+    copy of their data may be here (decision 0271).
     """
     if run.proven_digests and (run.failed_while_proven or run.counts.retries):
         return True

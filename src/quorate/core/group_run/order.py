@@ -1,10 +1,8 @@
-"""Decide which resources may start or stop now, and whose failure matters to the group (behaviours 03 §3.2).
+"""Decide which resources may start or stop now, and whose failure fails the group (behaviours 03 §3.2).
 
-A `ResourceOrder` is created at the start of each step, from the specs, current states and desired states of the
-resources. A part of a dependency expression is satisfied if one of its resources is online and may stay online.
-
-Results are memoized for the whole step, so that the dependency graph is not traversed repeatedly. The commands of the
-step change none of them.
+A dependency expression is an AND of OR-clauses. A clause is satisfied if one of its resources is online and may stay
+online. A `ResourceOrder` is created for each reconciliation pass of a group and memoizes its results, which the
+commands of that pass do not change.
 """
 
 from __future__ import annotations
@@ -16,7 +14,7 @@ from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, Reso
 
 
 class ResourceOrder:
-    """Evaluates a group's dependency graph at one moment: which resources may start or stop, and which matter."""
+    """Evaluates a group's dependency graph: which resources may start or stop, and which failures affect it."""
 
     def __init__(
         self,
@@ -31,10 +29,8 @@ class ResourceOrder:
         self._wanted = wanted
         self._paused = paused
         self._dependents: dict[str, list[tuple[ResourceSpec, tuple[str, ...]]]] = {}
-        """For each resource: the resources that depend on it, each with the part of its dependency expression that
-        names it."""
+        """For each resource: its dependents, each with the dependency clause that names the resource."""
         self._later: dict[str, list[ResourceSpec]] = {}
-        """For each resource: the resources that must start after it."""
         for spec in members.values():
             for part in spec.depends_on:
                 for provider in part:
@@ -47,8 +43,7 @@ class ResourceOrder:
         self._has_substitute_known: dict[str, bool] = {}
         self._cannot_run_here_known: dict[str, bool] = {}
         self.staying_online = self._find_staying_online()
-        """Resources that are online and may stay online, because they should be online and their dependencies are met
-        (D-2, D-3)."""
+        """Online resources that may stay online, because they should be and their dependencies are met (D-2, D-3)."""
 
     def _find_staying_online(self) -> frozenset[str]:
         members = self._members
@@ -62,7 +57,7 @@ class ResourceOrder:
     # ---------------------------------------------------------------- start
 
     def dependencies_are_met(self, spec: ResourceSpec) -> bool:
-        """Return True if every part of the resource's dependency expression is satisfied."""
+        """Return True if each clause of the resource's dependency expression has a resource that stays online."""
         return all(any(p in self.staying_online for p in part) for part in spec.depends_on)
 
     def may_start(self, spec: ResourceSpec) -> bool:
@@ -85,10 +80,7 @@ class ResourceOrder:
         return run is not None and (run.state == "starting" or run.requested_state == "online")
 
     def _will_start(self, resource: str) -> bool:
-        """Return True if the resource is starting, or will start as soon as its dependencies are online.
-
-        The result is False for a failed resource, so that no other resource waits for it.
-        """
+        """Return True if the resource is starting, or will once its dependencies are online; False if it failed."""
         if resource not in self._will_start_known:
             self._will_start_known[resource] = False  # in case of a dependency cycle
             self._will_start_known[resource] = self._find_will_start(resource)
@@ -110,7 +102,7 @@ class ResourceOrder:
     def may_stop(self, resource: str) -> bool:
         """Return True if the resource may stop now, because all resources that need it have stopped.
 
-        Resources that must start after this resource and should stop, too, must have stopped before it.
+        Resources that are ordered after it (`starts_after`) and should also stop must have stopped, too.
         """
         for other in self._needing(resource):
             if not self._is_stopped(other.id):
@@ -123,7 +115,7 @@ class ResourceOrder:
         )
 
     def _needing(self, resource: str) -> Iterator[ResourceSpec]:
-        """Return the resources that depend on `resource` and have no online alternative to it."""
+        """Yield the resources that depend on `resource` and have no online alternative to it."""
         for other, part in self._dependents.get(resource, ()):
             if not any(p != resource and p in self._runs and self._runs[p].state == "online" for p in part):
                 yield other
@@ -135,11 +127,10 @@ class ResourceOrder:
     # ---------------------------------------------------------------- what matters
 
     def affects_group(self, resource: str) -> bool:
-        """Return True if the failure of this resource is a failure of the group (behaviours 03 §3.2, last point).
+        """Return True if the failure of this resource is a failure of the group (behaviours 03 §3.2).
 
-        The failure does not matter if the resource is only an alternative, and another alternative is online or may
-        still come online. The failure of a resource that is not critical matters only if a resource that matters cannot
-        be online without it.
+        It is not if the resource is one side of an OR dependency whose other side is online or may still come online. A
+        non-critical resource affects the group only through a critical one that depends on it.
         """
         if resource not in self._affects_group_known:
             self._affects_group_known[resource] = False  # in case of a dependency cycle
@@ -157,7 +148,7 @@ class ResourceOrder:
         )
 
     def is_spare(self, resource: str) -> bool:
-        """Return True if the resource cannot run on this node, and the group uses an alternative instead.
+        """Return True if the resource cannot run on this node, and an OR dependency lets the group do without it.
 
         An example is the address for another subnet. A resource that has worked here and then failed is no spare.
         """
@@ -179,7 +170,7 @@ class ResourceOrder:
         return run.state == "cannot_here" or is_tried_again
 
     def _has_substitute(self, resource: str) -> bool:
-        """Return True if each dependent of the resource has an alternative to it, or has a substitute itself."""
+        """Return True if each dependent has an alternative to the resource, or can be substituted itself."""
         if resource not in self._has_substitute_known:
             self._has_substitute_known[resource] = False  # in case of a dependency cycle
             dependents = [(other, part) for other, part in self._dependents.get(resource, ()) if self._wanted[other.id]]
@@ -190,7 +181,6 @@ class ResourceOrder:
         return self._has_substitute_known[resource]
 
     def _may_come_online(self, resource: str) -> bool:
-        """Return True if the resource is online, or may still come online without an operator."""
         if resource not in self._may_come_online_known:
             self._may_come_online_known[resource] = False  # in case of a dependency cycle
             self._may_come_online_known[resource] = self._find_may_come_online(resource)

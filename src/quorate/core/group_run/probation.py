@@ -12,9 +12,9 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
-    """Return the digests of the specs with which each resource of the group has been online.
+    """Return, by resource, the digests of the specs that have been online and of health checks that passed.
 
-    The result also has the health checks that have passed. It comes from the statuses of all nodes in all incarnations.
+    The result comes from the statuses that any node has ever reported for the group.
     """
     found: dict[str, frozenset[str]] = {}
     node = instance_node(group)

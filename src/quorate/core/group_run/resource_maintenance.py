@@ -19,7 +19,7 @@ NO_MAINTENANCE: Mapping[str, ResourceMaintenance] = MappingProxyType({})
 def active_maintenance(
     intent: GroupIntent, assignment: Assignment | None, wall_s: float
 ) -> Mapping[str, ResourceMaintenance]:
-    """Return the maintenance that is in effect now for each resource of a group."""
+    """Return the unexpired maintenance records of a group's resources, by resource id."""
     if assignment is None or not intent.resource_maintenance:
         return NO_MAINTENANCE
     held = intent.resource_maintenance.items()
@@ -27,7 +27,7 @@ def active_maintenance(
 
 
 def next_resource_maintenance_end_s(active: Mapping[str, ResourceMaintenance]) -> float | None:
-    """Return the wall-clock time at which the first of these maintenances expires; None if none does."""
+    """Return the earliest wall-clock time at which a maintenance in `active` expires; None if none does."""
     return min((one.until_s for one in active.values() if one.until_s), default=None)
 
 

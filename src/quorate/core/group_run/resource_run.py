@@ -1,4 +1,4 @@
-"""Track what the owner of a group knows about one resource, and which command is in progress."""
+"""Track the runtime state of one resource on its owner node, and the command in progress."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from quorate.model.resources.workload import (
 )
 
 _CHECK_SEPARATOR = "-"
-"""Occurs only in the proof of a health check, never in the digest of a spec."""
+"""Occurs only in the id of a passed health check, never in the digest of a spec."""
 
 
 class ResourceRun(MutableState):
@@ -28,20 +28,16 @@ class ResourceRun(MutableState):
 
     state: ResourceState = "offline"
     known: bool = True
-    """True if the resource host's last report about the resource is up to date.
-
-    After a lost connection, `known` is False until the host has sent its inventory.
-    """
+    """False from a lost connection to the resource host until it has reported the resource's state again."""
     detail: str = ""
     requested_state: str = ""
     counts: RestartCounts = field(default_factory=RestartCounts)
     failures: int = 0
-    """How often the resource has failed since the counts were last cleared, including failed restarts and first
-    starts."""
+    """Failures since the fail counts were last cleared, including failed restarts and first starts."""
     last_failure: str = ""
     """The description of the newest failure, which is kept after the resource is online again."""
     changed: bool = False
-    """True if the state has changed since the last status, so that the next one needs a new timestamp."""
+    """True if the state has changed since the last status report, so that the next needs a new timestamp."""
     has_new_failure: bool = False
     changed_at_s: float = 0.0
     failed_at_s: float = 0.0
@@ -51,17 +47,17 @@ class ResourceRun(MutableState):
     """Why the resource is being terminated as failed; empty if it is not."""
     failing_permanently: bool = False
     is_spare: bool = False
-    """As in `ResourceStatus`."""
+    """True if the resource cannot run on this node, and the group uses an alternative instead."""
     withdrawn: Reason | None = None
     last_fail_request: str = ""
-    """Id of the last request to fail the resource that the owner has executed."""
+    """Id of the last executed user request to fail or restart the resource."""
     embedded_at: float | None = None
-    """When the owner last terminated the resource because of an embedded failure; None if never."""
+    """When the resource was last terminated because something inside it failed; None if never."""
     starting_digest: str = ""
     """Digest of the spec with which this node last brought the resource online."""
     proven_digests: tuple[str, ...] = ()
     failed_while_proven: bool = False
-    """True if the resource has failed while it ran, and has not been online since. Newer settings are not the cause."""
+    """True if the resource failed with settings that had worked before, and has not been online since."""
     digest: str = ""
     proven_checks: tuple[str, ...] = ()
     check_id: str = ""
@@ -73,10 +69,9 @@ class ResourceRun(MutableState):
     _group_digest: str = ""
     _digest_of: ResourceSpec | None = None
     retry_noted: float | None = None
-    """The late retry whose wall-clock time is cached in `retry_at_s`. Recalculating it in every step would give a
-    slightly different value each time."""
+    """The retry time for which `retry_at_s` was computed. Cached, because the wall-clock conversion jitters."""
     restart_noted: float | None = None
-    """The restart whose wall-clock time is cached in `restart_at_s`."""
+    """The restart time for which `restart_at_s` was computed."""
     restart_at_s: float = 0.0
     start_ms: int = 0
     stop_ms: int = 0
@@ -105,13 +100,13 @@ class ResourceRun(MutableState):
         self.state, self.detail, self.requested_state, self.known = state, detail, "", True
 
     def fail(self, why: str, *, permanently: bool = False) -> None:
-        """Record that the owner is terminating the resource, which then counts as failed."""
+        """Mark the resource as being terminated because of the failure `why`. Once stopped, its state is failed."""
         self.failing, self.failing_permanently, self.requested_state = why, permanently, "offline"
 
     def update_spec(self, spec: ResourceSpec, proven_anywhere: frozenset[str]) -> None:
-        """Record the resource's current spec, and whether the resource has been online with it.
+        """Record the resource's current spec, and whether the resource has ever been online with it.
 
-        It may have been online on this node or, according to `proven_anywhere`, on another node.
+        `proven_anywhere` are the digests of the specs with which it has been online on other nodes.
         """
         if self._digest_of is not spec:
             self._digest_of, self.digest, self.check_id = spec, digest_of(spec), check_id_of(spec)
@@ -169,14 +164,11 @@ class ResourceRun(MutableState):
 
     @property
     def must_not_fence_node(self) -> bool:
-        """True if the resource has never been online with the spec with which it runs or starts now.
-
-        A node is not fenced because of a resource that has never worked.
-        """
+        """True if the resource has never been online with the spec in use, so a failed stop must not fence the node."""
         return (self.starting_digest or self.digest) not in self.proven_digests
 
     def count_as_offline(self) -> None:
-        """Count a failed resource as offline from now on, because it should be offline or may start again."""
+        """Reset a failed resource to offline, because it should be offline or may start again."""
         if self.state in FAILED_STATES:
             self.state, self.changed = "offline", True
         self.counts = RestartCounts(restarts=self.counts.restarts)
@@ -192,14 +184,14 @@ class ResourceRun(MutableState):
         self.starting_since = self.stopping_since = None
 
     def clear_counts(self) -> None:
-        """Clear the counts, after a change of the owner or a request to go online (behaviours 03 §7.3)."""
+        """Clear the fail and restart counts, after a change of owner or a start request (behaviours 03 §7.3)."""
         self.count_as_offline()
         self.counts, self.failures = RestartCounts(), 0
 
     def restore(self, known: ResourceStatus, now: float, wall_s: float) -> None:
-        """Restore the state from the last status of a previous daemon in this incarnation.
+        """Restore the resource's state from its last stored status, after a daemon restart.
 
-        All restarts in that status count as if they had happened now.
+        The restarts in that status are treated as if they had just happened.
         """
         retry_at = now + max(known.retry_at_s - max(wall_s, known.failed_at_s), 0.0) if known.retry_at_s else None
         self.counts = RestartCounts(
@@ -254,7 +246,6 @@ class ResourceRun(MutableState):
 
 
 def _as_spare(status: ResourceStatus) -> ResourceStatus:
-    """Return the status of a resource that the group does not need on this node. It shows no failure."""
     why = f" ({status.last_failure})" if status.last_failure else ""
     quiet = ResourceStatus(state="offline", detail=f"an alternative is used on this node{why}", is_spare=True)
     return replace(
@@ -267,5 +258,5 @@ def _as_spare(status: ResourceStatus) -> ResourceStatus:
 
 
 def _elapsed_ms(since: float, now: float) -> int:
-    """Return the time between two clock readings. Only equal readings, as in a forecast, give 0."""
+    """Return the milliseconds between two clock readings: at least 1, unless they are equal (as in a dry run)."""
     return max(1, round(1000 * (now - since))) if now > since else 0

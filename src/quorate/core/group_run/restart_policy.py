@@ -24,41 +24,40 @@ NoRestartReason = Literal["", "exhausted", "paused", "cannot"]
 Failure = Literal["failed", "cannot_here", "cannot_anywhere"]
 
 SECOND_DELAY_MS: Final = 500.0
-"""The delay before the second restart if the first one had none.
+"""The delay before a resource's second restart, if the first restart was immediate.
 
-A crash is often over after one restart. A database that needs time must not be given up within a second.
-"""
+One restart often fixes a crash, but a database that needs time must not use up its restarts within a second."""
 FIRST_RETRY_S: Final = 30.0
-"""The delay before the first late retry."""
+"""The delay before the first retry of a failed resource that has used up its restarts."""
 BACKOFF_RESET_S: Final = 600.0
-"""If a resource works for this long after a late retry, the backoff is reset."""
+"""The retry backoff is reset once a resource has worked for this long."""
 MAX_TRANSIENT: Final = 20
 TRANSIENT_PERIOD_S: Final = 900.0
-"""More than `MAX_TRANSIENT` transient failures in this period count as ordinary ones: the node may be their cause."""
+"""Window for transient failures. Beyond the maximum, they are ordinary ones: the node may be the cause."""
 RESTARTS_KEPT: Final = 10_000
-"""The maximum number of restarts that are remembered. A higher restart threshold is never reached."""
+"""The maximum number of restart times that are stored. A higher restart threshold is never reached."""
 
 
 class RestartCounts(LocalValue):
     """How often one node has restarted and retried one resource. All times are seconds on the node's clock."""
 
     restarts: tuple[float, ...] = ()
-    """When the owner decided to restart the resource; only restarts within the restart period are kept."""
+    """The times of the resource's restarts within the restart period."""
     restart_at: float | None = None
     no_restart_reason: NoRestartReason = ""
     retry_at: float | None = None
     retries: int = 0
-    """The number of late retries. A start that succeeds does not reset it, because the resource may fail again soon."""
+    """Retries since the restarts were used up. Not reset by a start, because the resource may fail again soon."""
     started_at: float = 0.0
-    """When the owner last ordered a restart or a late retry."""
+    """When the last restart or retry of the resource was requested."""
     transient: tuple[float, ...] = ()
-    """When the resource was restarted after the last transient failures."""
+    """The times of recent restarts after transient failures."""
 
 
 def update_counts(
     counts: RestartCounts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool, is_transient: bool = False
 ) -> RestartCounts:
-    """Return the new counts of a resource that has failed and that is not starting or stopping now."""
+    """Apply the restart policy to a failed resource: return its counters with the next restart or retry time."""
     if counts.no_restart_reason == "paused" and not paused:
         counts = replace(counts, no_restart_reason="")
     if counts.no_restart_reason == "cannot" and failure == "failed":
@@ -84,7 +83,6 @@ def update_counts(
 
 
 def _after_new_failure(counts: RestartCounts, spec: ResourceSpec, now: float, *, paused: bool) -> RestartCounts:
-    """Decide whether and when to restart a resource after a new failure."""
     period_s = spec.restart_period_ms / 1000
     restarts = tuple(at for at in counts.restarts if period_s == 0 or now - at < period_s)
     counts = replace(counts, restarts=restarts)
@@ -99,7 +97,6 @@ def _after_new_failure(counts: RestartCounts, spec: ResourceSpec, now: float, *,
 
 
 def _decide_late_retry(counts: RestartCounts, spec: ResourceSpec, now: float, *, paused: bool) -> RestartCounts:
-    """Decide what to do if no restart is left: wait for the late retry, run it, or wait for an administrator."""
     if counts.retry_at is not None:
         due = now >= counts.retry_at and not paused
         return replace(counts, retry_at=None, restart_at=now, retries=counts.retries + 1) if due else counts
@@ -109,7 +106,7 @@ def _decide_late_retry(counts: RestartCounts, spec: ResourceSpec, now: float, *,
 
 
 def retry_backoff_s(spec: ResourceSpec, before: int) -> float:
-    """Return the backoff before a late retry in seconds, after `before` late retries."""
+    """Return the delay in seconds before the next retry of a resource without restarts, after `before` retries."""
     return min(FIRST_RETRY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
 
 
@@ -127,12 +124,12 @@ def restart_delay_s(spec: ResourceSpec, before: int) -> float:
 
 
 def after_start(counts: RestartCounts, now: float) -> RestartCounts:
-    """Return the counts after the owner has ordered the restart or retry that was due."""
+    """Return the restart counters, updated for a restart or retry that was just requested."""
     return replace(counts, restart_at=None, started_at=now)
 
 
 def exclude_time(counts: RestartCounts, waited_s: float, now: float) -> RestartCounts:
-    """Return the counts as if `waited_s` had not passed.
+    """Return the restart counters with all restart times shifted forward by `waited_s`.
 
     If the time spent waiting for a start counted, the restarts of a slow resource would drop out of the restart period
     one by one, and its group would never fail over.
@@ -141,14 +138,14 @@ def exclude_time(counts: RestartCounts, waited_s: float, now: float) -> RestartC
 
 
 def after_online(counts: RestartCounts) -> RestartCounts:
-    """Return the counts after the resource came online. Previous restarts still count within the restart period."""
+    """Return the restart counters for a resource that came online: nothing is scheduled, the history is kept."""
     return RestartCounts(
         restarts=counts.restarts, retries=counts.retries, started_at=counts.started_at, transient=counts.transient
     )
 
 
 def requires_failover(counts: RestartCounts, spec: ResourceSpec, failure: Failure) -> bool:
-    """Return True if this resource alone makes the group fail over (RestartAction 2, or state 127)."""
+    """Return True if the resource cannot run on this node, or has no restart left and is set to fail over."""
     if failure == "cannot_here":
         return True
     return failure == "failed" and spec.restart_action == 2 and counts.no_restart_reason in {"exhausted", "paused"}

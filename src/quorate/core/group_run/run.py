@@ -37,7 +37,7 @@ from quorate.model.resources.workload import (
 
 
 class GroupRun:
-    """Runs one group on the node that owns it."""
+    """Reconciles one group's resources with their desired states, on the node that owns the group."""
 
     def __init__(self, group: str) -> None:
         self.group = group
@@ -56,7 +56,7 @@ class GroupRun:
         return self._number != 0
 
     def restore(self, status: GroupStatus, now: float, wall_s: float = 0.0) -> None:
-        """Restore the state of the group from the last status of a previous daemon in this incarnation."""
+        """Restore the group's state from its last stored status, after a daemon restart."""
         self._number, self._cleared = status.number, status.clear_failures
         for resource, known in status.resources.items():
             self.resources.setdefault(resource, ResourceRun()).restore(known, now, wall_s)
@@ -144,15 +144,15 @@ class GroupRun:
         withdrawal: Withdrawal | None = None,
         wall_s: float = 0.0,
     ) -> tuple[tuple[Command, ...], GroupStatus, float | None]:
-        """Return the commands for the hosts, the status to report, and when `step` must be called again.
+        """Reconcile the group once. Return the commands for the resource hosts, its status, and the next deadline.
 
         - `may_start`: the lease is valid, so resources may start
         - `paused`: no resource may be brought online on this node (behaviours 02 §7.1)
-        - `in_maintenance`: the group is in maintenance, so the owner starts and terminates no resource by itself
+        - `in_maintenance`: the group is in maintenance, so no resource is started or terminated automatically
         - `maintained`: resources in maintenance, whose failed health checks have no effect
-        - `unknown`: resources whose host has not sent its inventory yet, so they get no commands
+        - `unknown`: resources whose host has not reported their state yet, so they get no commands
         - `promotions`: how to promote each replicated resource to primary; None if it must not start yet
-        - `proven_anywhere`: the specs with which each resource has been online on any node (`core.group_run.probation`)
+        - `proven_anywhere`: digests of the specs with which each resource has been online on any node
         - `withdrawal`: set if this is a clone instance whose traffic another instance can take
         - `wall_s`: the wall-clock time, for timestamps in the status
         """
@@ -221,10 +221,7 @@ class GroupRun:
         return tuple(commands), status, min(due, default=None)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
-        """Return the spec that the resource host gets.
-
-        If a resource on probation fails to stop, its node is not fenced.
-        """
+        """Return the spec to send to the resource host; without fencing on stop failure if it has never worked."""
         run = self.resources.get(spec.id)
         if spec.stop_failure_action == "fence" and run is not None and run.must_not_fence_node:
             return replace(spec, stop_failure_action="end")
@@ -237,7 +234,6 @@ class GroupRun:
         wanted: Mapping[str, bool],
         maintained: frozenset[str],
     ) -> dict[str, bool]:
-        """Note which resources are withdrawn, and return the changes to `wanted`."""
         managed = {r: is_wanted and r not in maintained for r, is_wanted in wanted.items()}
         reasons = withdrawal.reasons(members, self.resources, managed) if withdrawal is not None else {}
         for resource, run in self.resources.items():
@@ -245,7 +241,6 @@ class GroupRun:
         return dict.fromkeys(reasons, False)
 
     def _stopping_for_restart(self, number: int, intent: GroupIntent) -> set[str]:
-        """Return the resources with a pending restart request that have not stopped yet."""
         found = set[str]()
         for resource, request in intent.fail.items():
             run = self.resources.get(resource)
@@ -270,7 +265,6 @@ class GroupRun:
                 self.resources[spec.id].prove_check(spec, digest, proven_anywhere.get(spec.id, frozenset()), now)
 
     def _note_times(self, commands: Iterable[Command], now: float) -> None:
-        """Remember when the hosts got these commands, to measure how long a start or a graceful stop takes."""
         for command in commands:
             match command:
                 case BringOnline(spec=spec):
@@ -289,7 +283,6 @@ class GroupRun:
         intent: GroupIntent,
         unknown: frozenset[str],
     ) -> None:
-        """Apply a new assignment, requests to clear the counts, and new or deleted resources."""
         previous, self._incarnation = self._incarnation, assignment.incarnation
         for run in self.resources.values() if previous not in {"", assignment.incarnation} else ():
             if run.state == "online":  # it died with the previous incarnation, but its host has not said so yet
@@ -345,11 +338,6 @@ class GroupRun:
     def _next(
         self, spec: ResourceSpec, run: ResourceRun, assignment: Assignment, now: float, *, ready: bool, must_stop: bool
     ) -> Command | None:
-        """Return the next command for one resource; None if there is nothing to do.
-
-        `ready` is True if the resource may come online now. `must_stop` is True if the resource must go offline if it
-        runs.
-        """
         match run.state:
             case "offline" if ready:
                 run.requested_state = "online"
@@ -375,7 +363,6 @@ class GroupRun:
 
 
 def _with_promotion(command: Command, promotions: Mapping[str, Promotion | None]) -> Command:
-    """Return the command with the data that a replica needs for its promotion."""
     if isinstance(command, BringOnline) and command.spec.id in promotions:
         return replace(command, promotion=promotions[command.spec.id])
     return command

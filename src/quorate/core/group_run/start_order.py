@@ -2,13 +2,10 @@
 
 No group starts before all nodes have control of its systemd units, even if an administrator overrides the other rules
 (decision 0162). Then start delays, group sets and dependencies, priorities, and start limits apply, in this order. The
-first rule that delays a group is shown as the reason. The rules concern only the start: a group that has begun to start
-is never delayed, and a provider that fails later stops no group (PR-10).
+first rule that delays a group is shown as the reason. A group that has begun to start is never delayed, and a
+dependency that fails later stops no group (PR-10). The core group is exempt, and no group waits for it (decision 0174).
 
-These rules do not delay the core group, and no group waits for it (decision 0174).
-
-Every node calculates the same result for every group. So the owner can delay the group, and every node can explain the
-delay.
+Every node calculates the same result, so the owner can delay the group, and every node can explain the delay.
 """
 
 from __future__ import annotations
@@ -36,20 +33,14 @@ from quorate.model.resources.workload import (
 
 
 class StartWait(LocalValue):
-    """Why a group must wait before it starts.
-
-    `until_s` is the wall-clock time at which the wait times out; None if it has no timeout.
-    """
+    """Why a group must wait before it starts, and the wall-clock time at which the wait times out, if it does."""
 
     reason: Reason
     until_s: float | None = None
 
 
 class StartOrder:
-    """Decides which groups may start at one time, from one view of the cluster.
-
-    Values that are the same for all groups are calculated only once.
-    """
+    """Evaluates the start order of groups for one cluster state, and caches the values that they share."""
 
     def __init__(self, view: ClusterView, wall_s: float, future_times: FutureTimes | None = None) -> None:
         self.view = view
@@ -95,10 +86,7 @@ class StartOrder:
     # ---------------------------------------------------------------- providers
 
     def _provider_wait(self, group: GroupSpec, began_s: float) -> StartWait | None:
-        """Return the wait for a group or set that must be ready before this group; None if the group need not wait.
-
-        After GroupDependencyTimeout the group starts although its providers are not ready (PR-09).
-        """
+        """Return the wait for a group or set that this group depends on, or None. The wait times out (PR-09)."""
         until_s = began_s + self._cluster.group_dependency_timeout_s
         if self.wall_s >= until_s:
             return None
@@ -120,24 +108,17 @@ class StartOrder:
         return f"group {self.view.groups[provider].record.name}" if provider in self.view.groups else provider
 
     def _ready_s(self, provider: str, never_s: float) -> float:
-        """Return when a provider (a group or a group set) is ready. A deleted provider counts as ready."""
+        """Return when a group or group set is ready for its dependents. A deleted one is always ready."""
         if provider in self.view.sets:
             return self._set_ready_s(self.view.sets[provider].record, never_s)
         return 0.0 if provider not in self.view.groups or self.is_online(provider) else never_s
 
     def is_online(self, group: str) -> bool:
-        """Return True if all resources of the group that should be online are online.
-
-        Resources whose failure does not matter to the group are ignored. If no resource should be online, the result is
-        False.
-        """
+        """Return True if the group has resources that should be online, and all that it needs of them are."""
         return self._online_since_s(group) is not None
 
     def _online_since_s(self, group: str) -> float | None:
-        """Return when the last resource of the group came online, by the owner's wall clock.
-
-        Return None if the group is not online. A cloned group is online as soon as one instance is.
-        """
+        """Return the owner's wall-clock time since which the group, or any of its instances, is online; or None."""
         if instances := self.view.instances.get(group):
             return min(
                 (at_s for own in instances.values() if (at_s := self._online_since_s(own)) is not None), default=None
@@ -158,7 +139,7 @@ class StartOrder:
         return self._set_ready_s(one, self.wall_s + 1) <= self.wall_s
 
     def _set_ready_s(self, one: GroupSetSpec, never_s: float) -> float:
-        """Return when the group set is ready (behaviours 03 §13). The startup settings 3 and 4 count as 2."""
+        """Return when the group set is ready. `startup_setting` 3 and 4 behave like 2 (behaviours 03 §13)."""
         groups = [group for group in one.groups if group in self.view.groups]
         times = sorted(self._begun_s(group, never_s, is_online=one.startup_setting != 1) for group in groups)
         required_count = self.required_count(one, len(groups))
@@ -175,7 +156,6 @@ class StartOrder:
         return size // 2 + 1 if one.startup_count == 0 and size else one.startup_count
 
     def _begun_s(self, group: str, never_s: float, *, is_online: bool) -> float:
-        """Return when the group was given to its owner. If `is_online` is True: when the group came online there."""
         if instances := self.view.instances.get(group):
             return min(self._begun_s(instance, never_s, is_online=is_online) for instance in instances.values())
         known, intent = self.view.assignments.get(group), self.view.intent(group)
@@ -189,7 +169,6 @@ class StartOrder:
     # ---------------------------------------------------------------- priorities and limits
 
     def _priority_wait(self, group: GroupSpec, at_s: float) -> StartWait | None:
-        """Return the wait for groups of higher priority that are starting; None if the group need not wait for them."""
         if self._highest_starting_priority <= group.priority:
             return None
         until_s = at_s + self._cluster.priority_stagger_s
@@ -209,7 +188,6 @@ class StartOrder:
         return max((spec.priority for spec in found if self._starting(spec)), default=-1)
 
     def _starting(self, group: GroupSpec) -> bool:
-        """Return True if the group is starting automatically, has not finished, and waits for no other group."""
         now, intent = self.view.assignments[group.id].record, self.view.intent(group.id)
         if group.is_core:
             return False  # no group waits for the cluster's virtual IP
@@ -227,7 +205,6 @@ class StartOrder:
 
     @cached_property
     def _starting_on(self) -> Counter[int]:
-        """For each node: how many groups it is starting, according to the statuses."""
         counts: Counter[int] = Counter()
         for known in self.view.assignments.values():
             status = self.view.group_status(known.record)

@@ -1,4 +1,4 @@
-"""Decide what happens if the server of a resource is started outside the cluster (decision 0298)."""
+"""Decide what happens if a resource's server or VM is started outside the cluster (decision 0298)."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus
 from quorate.model.resources.workload import STOPPED_STATES, Reason, ResourceSpec, should_be_online
 
 FIRST_RELEASE: Final = 4
-"""Nodes of earlier releases report nothing."""
+"""The first release whose nodes report servers that were started outside the cluster."""
 
 Action = Literal["own", "undecided", "report", "stop"]
 LeaseState = Literal["valid", "awaited", "missing"]
-"""A lease is *awaited* for a short time after the daemon has started."""
+"""State of this node's lease; `awaited` means that the daemon has just started and expects one soon."""
 
 
 def servers_report(view: ClusterView, node: int) -> ServersStatus:
-    """Return the status of unmanaged servers from the current incarnation of a node."""
+    """Return a node's current report of servers that run outside the cluster; an empty one if it is stale."""
     known, member = view.servers.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return ServersStatus()
@@ -29,7 +29,7 @@ def servers_report(view: ClusterView, node: int) -> ServersStatus:
 
 
 def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
-    """Return why one of these resources must not start: it runs unmanaged, or a node has not checked yet."""
+    """Return a reason if one of `members` already runs outside the cluster, or a node has not checked; else None."""
     for spec in members:
         is_machine = spec.type == MACHINE_TYPE
         if not (is_machine or view.servers) or not should_be_online(spec, view.intent(spec.group)):
@@ -53,10 +53,10 @@ def _reporting(view: ClusterView, resource: str) -> set[int]:
 def vm_action(
     view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseState, is_guarded: bool
 ) -> Action:
-    """Return what a node does with a virtual machine that runs there. libvirt starts all, including the cluster's.
+    """Decide whether a VM found running on `node` is the cluster's, or must be reported or stopped.
 
-    A VM that ran before the node began to guard it may be the only instance. So it is stopped only if the lease is
-    missing, or if the cluster runs it on another node.
+    A VM that ran before the node began to guard it may be the only instance. So it is stopped only if the node has no
+    lease, or if the cluster runs it on another node.
     """
     if lease == "missing":
         return "stop" if may_stop else "report"
@@ -84,7 +84,7 @@ def unmanaged_server_errors(view: ClusterView, resource: str) -> list[Problem]:
 
 
 def server_problems(report: ServersStatus, node: str) -> list[Problem]:
-    """Return a problem for each server in the report of the node with this name."""
+    """Return errors and warnings for the servers that the node named `node` found running outside the cluster."""
     running = []
     for one in report.running.values():
         problem = error(

@@ -22,17 +22,17 @@ INGRESS_TYPES: Final = frozenset({"ip_address", "probe_port"})
 
 
 class Withdrawal(LocalValue):
-    """Says that another instance can take the traffic of this one."""
+    """Describes how a clone instance stops attracting traffic if it is unhealthy and another can take over."""
 
     entries: frozenset[str]
-    """The resources that attract traffic."""
+    """Ids of the ingress resources (routed addresses and probe ports)."""
     node_check: Reason | None
     """The check that has failed on this node, and that passes on the node of a working instance."""
 
     def reasons(
         self, members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], wanted: Mapping[str, bool]
     ) -> dict[str, Reason]:
-        """Return the resources that must be offline now, each with the reason."""
+        """Return the ingress resources to take offline because this clone instance is unhealthy, with reasons."""
         needing = self._needing(members)
         servers = (spec for own, spec in members.items() if own not in needing and wanted[own] and spec.critical)
         broken = (Reason(code="server_not_ready", subject=spec.name) for spec in servers if not _works(runs[spec.id]))
@@ -40,7 +40,6 @@ class Withdrawal(LocalValue):
         return {own: why for own in self.entries if why is not None and wanted[own]}
 
     def _needing(self, members: Mapping[str, ResourceSpec]) -> set[str]:
-        """Return the ingress resources, and those that could not start or pass their health check without them."""
         addresses = [str(one) for own in self.entries if (one := members[own].properties.get("address"))]
         found = set(self.entries)
         while more := {
@@ -61,13 +60,13 @@ def _works(run: ResourceRun) -> bool:
 
 
 def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
-    """Return the resources with which a clone instance attracts traffic. Other groups have none."""
+    """Return the ids of a clone instance's routed addresses and probe ports; empty for other groups."""
     members = view.resources_of.get(group, {}) if is_clone_instance(group) else {}
     return frozenset(own for own, spec in members.items() if spec.type in INGRESS_TYPES)
 
 
 def withdrawal_of(view: ClusterView, assignment: Assignment) -> Withdrawal | None:
-    """Return the withdrawal if this is a clone instance whose traffic another one can take; otherwise None."""
+    """Return how a clone instance can hand off its traffic; None unless another healthy instance can take it."""
     if not (entries := ingress_resources(view, assignment.group)):
         return None
     group, status = view.groups[assignment.group].record, view.group_status(assignment)
@@ -87,7 +86,6 @@ def withdrawal_of(view: ClusterView, assignment: Assignment) -> Withdrawal | Non
 
 
 def _attracts(view: ClusterView, group: str, node: int) -> bool:
-    """Return True if all ingress resources of the instance on that node are online. They need not be critical."""
     instance = instance_id(stored_id(group), node)
     statuses, members = view.facts[node, instance].record.resources, view.resources_of[instance]
     wanted = (own for own in ingress_resources(view, instance) if should_be_online(members[own], view.intent(instance)))

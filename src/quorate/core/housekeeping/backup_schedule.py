@@ -14,7 +14,7 @@ from quorate.model.problems import Problem, error, warning
 
 RETRY_S: Final = 300.0
 CLOCK_TOLERANCE_S: Final = 60.0
-"""A last backup recorded more than this many seconds in the future has a wrong time, and delays no new one."""
+"""If the last backup's timestamp is more than this many seconds in the future, the schedule ignores it."""
 
 
 def is_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> bool:
@@ -27,7 +27,7 @@ def is_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> bool:
 
 
 def schedule_problems(cluster: ClusterSpec) -> list[Problem]:
-    """Return the problems of a requested backup schedule."""
+    """Validate the cluster's backup schedule: return an error if it has an interval but no backup directory."""
     if not cluster.backup_interval_min or cluster.backup_folder:
         return []
     return [error("backup_without_folder", where="properties.backup_folder")]

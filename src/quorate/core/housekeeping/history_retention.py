@@ -1,4 +1,4 @@
-"""Choose the history records and tokens to delete, because they are too old or too many (decision 0073).
+"""Choose the change-history records and tokens to delete, by age and by count (decision 0073).
 
 History records are ordered by their store revision. The age of a record comes from its id, which is a ULID. No record
 younger than `MIN_AGE_S` is ever deleted, because recent records show whether a change with an unknown outcome was
@@ -28,9 +28,9 @@ class HistoryRef(LocalValue):
 def records_to_delete(
     entries: Iterable[HistoryRef], now_s: float, *, keep_days: int, keep_number: int
 ) -> tuple[HistoryRef, ...]:
-    """Return the oldest history records that are too old or too many.
+    """Return the oldest history records, as far as they exceed `keep_days` or `keep_number`.
 
-    The history records that stay are always newer than the returned records.
+    The remaining records are always newer than the returned ones, so the history has no gaps.
     """
     ordered = sorted(entries, key=lambda entry: entry.revision)
     surplus = len(ordered) - keep_number
@@ -49,7 +49,7 @@ def records_to_delete(
 def tokens_to_delete(
     tokens: Iterable[tuple[str, TokenRecord]], now_s: float, *, keep_days: int, keep_number: int
 ) -> tuple[str, ...]:
-    """Return the keys of the tokens that expired long ago, and of expired tokens above the limit.
+    """Return the store keys of expired tokens that exceed the retention limits `keep_days` or `keep_number`.
 
     A used token stays until it expires, because the machine that used it may retry.
     """

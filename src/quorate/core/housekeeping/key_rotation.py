@@ -47,10 +47,10 @@ def key_holders(change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: 
 
 
 def missed_step(change: KeyRotation, progress: KeyStatus) -> bool:
-    """Return True if the rotation is recorded as done, but the node with this progress still accepts the old keys.
+    """Return True if a key rotation is recorded as done, but the node with this `progress` still accepts old keys.
 
-    The node was off during the last steps, or an evicted machine has changed the record of the rotation. Such a machine
-    can write to the store until all nodes reject its keys.
+    Either the node was down during the last steps, or an evicted machine has tampered with the rotation record. Such a
+    machine can write to the store until all nodes reject its keys.
     """
     return change.step == "done" and not progress.has_completed(replace(change, step="refuse"))
 
@@ -58,14 +58,14 @@ def missed_step(change: KeyRotation, progress: KeyStatus) -> bool:
 def keys_to_adopt(
     held: NodeKeys, responses: Mapping[int, NodeKeys], others: int, *, store_works: bool = False
 ) -> NodeKeys | None:
-    """Return the newer keys that a node should adopt from other nodes; None if it needs none.
+    """Return the newer cluster keys that a node should adopt from its peers; None if its current keys suffice.
 
-    `held` are the node's own keys. `responses` are the keys that other nodes have sent, by node number, and `others` is
-    the number of all other nodes.
+    `held` are the node's current keys. `responses` are the peers' keys, by node number. `others` is the total number of
+    peers.
 
-    A node that responded may have been evicted. So if the newer keys are incompatible with each other, more than half
-    of the other nodes must agree. The same is required if the store works with the current keys (`store_works`).
-    Otherwise raise `ConflictingKeys`.
+    A responding peer may have been evicted. So a majority of the peers must agree if the newer keys are mutually
+    incompatible, or if the store still accepts the current keys (`store_works`). Without such a majority, raise
+    `ConflictingKeys`.
     """
     newer = {node: one for node, one in responses.items() if key_generation(one) > key_generation(held)}
     if all(_accept_each_other(held, one) for one in newer.values()):
@@ -78,7 +78,7 @@ def keys_to_adopt(
 
 
 class ConflictingKeys(Exception):
-    """Raised if a node cannot tell which of several new keys are those of its cluster."""
+    """Raised if peers offer conflicting cluster keys, and no majority of them agrees on one set."""
 
 
 def key_generation(held: NodeKeys) -> tuple[int, int]:
@@ -87,7 +87,6 @@ def key_generation(held: NodeKeys) -> tuple[int, int]:
 
 
 def _accept_each_other(one: NodeKeys, other: NodeKeys) -> bool:
-    """Return True if each of two nodes trusts the CA that signed the other's certificate."""
     signing = [split_pem_bundle(held.node_authorities)[0] for held in (one, other)]
     return signing[0] in split_pem_bundle(other.node_authorities) and signing[1] in split_pem_bundle(
         one.node_authorities

@@ -1,1 +1,1 @@
-"""Record incidents, which are failures that moved groups, until every group is settled again."""
+"""Track incidents (failures that moved groups), planned moves, and the resulting downtime of groups."""

@@ -1,4 +1,4 @@
-"""Decide what the coordinator records about the interruptions of groups (decision 0188).
+"""Compute the updates to each group's downtime statistics, which the coordinator stores (decision 0188).
 
 An interruption is recorded when it ends, and also once it has lasted a minute, so that it survives a restart of all
 nodes.
@@ -40,9 +40,9 @@ MonthOf = Callable[[float], tuple[str, float]]
 def with_interruption(
     record: GroupAvailability, one: Interruption, until_s: float, month_of: MonthOf
 ) -> GroupAvailability:
-    """Return the record with one more interruption, divided among its months.
+    """Return a group's availability statistics with one interruption added, split across calendar months.
 
-    The part of the interruption that is in the record already does not count again.
+    Downtime that the statistics already include is not added again.
     """
     if record.open is not None and record.open.since_s <= one.since_s:
         one = record.open
@@ -80,7 +80,7 @@ def changed_records(
     wall_s: float,
     month_of: MonthOf,
 ) -> dict[str, GroupAvailability | None]:
-    """Return the records that must be written, by the id of the group. None means that the record must be deleted."""
+    """Return the availability statistics that must be written to the store, by group id. None means delete."""
     made: dict[str, GroupAvailability | None] = {group: None for group in known if group not in view.stored_groups}
     made |= {group: GroupAvailability(first_s=wall_s) for group in view.stored_groups if group not in known}
 
@@ -102,7 +102,7 @@ def changed_records(
 
 
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
-    """Return False if the record already has this interruption. A previous coordinator may have seen it end earlier."""
+    """A previous coordinator may already have recorded the interruption, with a slightly earlier end."""
     return one.until_s > record.until_s + (
         END_TOLERANCE_S if one.interruption.since_s < record.until_s - END_TOLERANCE_S else 0.0
     )
@@ -115,7 +115,7 @@ def record_quorum_loss(
     last: LastCoordinator | None,
     wall_s: float,
 ) -> None:
-    """Backdate the open interruptions to when the cluster lost its last coordinator, if that was long ago.
+    """After a long period without a coordinator, backdate the groups' open interruptions to the start of that period.
 
     Groups that kept running without quorum were not interrupted.
     """

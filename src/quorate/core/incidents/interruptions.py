@@ -1,7 +1,7 @@
 """Determine since when each group has been down, and why (decision 0188).
 
-Every node that watches the same store finds the same interruptions. So a new coordinator knows when interruptions began
-that the lost coordinator had not recorded.
+All nodes watch the same store and derive the same interruptions. So a new coordinator knows the start times that its
+failed predecessor had not recorded yet.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ from quorate.model.resources.workload import FAILED_STATES, GroupStatus, Resourc
 PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
 """The assignment causes of planned moves, in which the cluster moves a healthy group."""
 START_GRACE_S: Final = 60.0
-"""A requested start does not count as an interruption if the group works within this many seconds."""
+"""A requested start is not counted as downtime if the group is online within this many seconds."""
 ENDED_KEPT_S: Final = 300.0
 """How long an ended interruption is remembered, in seconds, in case this node becomes the coordinator."""
 
 
 class EndedInterruption(LocalValue):
-    """An interruption of a group that is over."""
+    """A finished period of downtime of one group."""
 
     group: str
     interruption: Interruption
@@ -42,7 +42,10 @@ class EndedInterruption(LocalValue):
 
 
 class InterruptionRecorder:
-    """Tracks interruptions from changes of the cache. Call `update` after changes, and record what is in `ended`."""
+    """Tracks the downtime of groups from changes in the cached cluster state.
+
+    Call `update` after each change, and persist the interruptions that appear in `ended`.
+    """
 
     def __init__(self, node: int = 0) -> None:
         self._node = node
@@ -52,21 +55,21 @@ class InterruptionRecorder:
         self._requested: set[str] = set()
         """The groups whose current interruption began with a requested start."""
         self._silent_since_s: dict[int, float] = {}
-        """Since when each suspected node is silent. Its groups may have stopped at that time."""
+        """When each suspected node sent its last heartbeat. Its groups may have stopped at that time."""
         self._resumptions = ResumptionTracker()
         self._stopped_s: dict[int, tuple[float, float]] = {}
-        """When the last incarnation of each node stopped: as its record says, and on the clock of this node."""
+        """When each node last stopped, as (time in its member record, time on the local clock)."""
         self._owners: dict[str, tuple[int, str]] = {}
         """The last known owner of each group, with its incarnation."""
         self.gap: Interruption | None = None
-        """The period without a coordinator before this node took the role, if it was long. Owners that are found
-        lost before `gap_counts_until_s` count as having failed in it."""
+        """The long period without a coordinator before this node took the role, if any. Node failures detected
+        before `gap_counts_until_s` are attributed to it."""
         self.gap_counts_until_s = 0.0
         self._last_failure_s: dict[str, float] = {}
         """When a resource of each group last failed. A quick restart is over before its owner has reported it."""
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, wall_s: float) -> None:
-        """Update the interruptions for the changed keys. If `changed` is None, every key may have changed."""
+        """Update the groups' interruptions after the store keys in `changed` were modified (None: all keys)."""
         kept = None if changed is None else list(changed)
         if kept is None or any(key.startswith(keys.MEMBER) for key in kept):
             for node, known in view.authority.members.items():
@@ -86,7 +89,7 @@ class InterruptionRecorder:
         self.ended = [one for one in self.ended if one.until_s > wall_s - ENDED_KEPT_S]
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: Resumption, wall_s: float) -> None:
-        """Add the time in which a node without a lease ran none of its groups. It can report that only afterwards."""
+        """Add the downtime of a node's groups while it had no lease, which it can only report afterwards."""
         resumed_s = wall_s - resumption.ago_ms / 1000
         made = Interruption(since_s=resumed_s - interrupted_s(resumption), cause="suspension")
         for group in (*resumption.frozen, *resumption.killed):
@@ -126,7 +129,7 @@ class InterruptionRecorder:
         if known is not None and group in self._requested:
             known = self.open[group] = self._after_request(group, known, cause, wall_s)
         if known is not None and cause is not None and (known.cause in NOT_COUNTED) == (cause in NOT_COUNTED):
-            return  # the first cause stays, unless only one of the two counts
+            return  # keep the first cause, unless only one of the two is counted as downtime
         if known is not None and known.cause == "on_request" and cause in {"other", "planned_move"}:
             self._requested.add(group)
             cause = "other"
@@ -142,7 +145,7 @@ class InterruptionRecorder:
             self.open[group] = self.gap if self.gap is not None and is_from_before else one
 
     def _cause_and_owner(self, view: ClusterView, group: str, wall_s: float) -> tuple[InterruptionCause | None, int]:
-        """Return why a group does not work, and on which node. A loss and the failover can arrive together."""
+        """Return why a group is down, and on which node. A node failure and its failover can arrive in one update."""
         cause, known = interruption_cause(view, group, wall_s), view.assignments.get(group)
         if known is None:
             return cause, 0
@@ -155,7 +158,6 @@ class InterruptionRecorder:
     def _after_request(
         self, group: str, known: Interruption, cause: InterruptionCause | None, wall_s: float
     ) -> Interruption:
-        """Return the interruption of a group that a user has started, with its cause as far as it is known."""
         if cause in {"other", "planned_move"}:
             return known
         self._requested.remove(group)
@@ -166,7 +168,7 @@ class InterruptionRecorder:
         )
 
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
-        """Return when a lost node was last heard, or when its lease expired if that was earlier."""
+        """Return the time of a lost node's last heartbeat, or of its lease expiry if that was earlier."""
         last_s = min(self._silent_since_s.get(node, wall_s), self._stopped_s.get(node, (0.0, wall_s))[1])
         return min(last_s + served_after_loss_s(view, node), wall_s)
 
@@ -210,14 +212,14 @@ def is_out_of_service(view: ClusterView, group: str) -> bool:
 
 
 def online_since_s(view: ClusterView, group: str) -> float:
-    """Return since when all resources of a working group have been in their current state; 0.0 if unknown."""
+    """Return the wall-clock time of the latest state change among a group's resources; 0.0 if unknown."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     return max((one.changed_at_s for one in report.record.resources.values()), default=0.0) if report else 0.0
 
 
 def last_failure_s(view: ClusterView, group: str) -> tuple[float, float]:
-    """Return when a critical resource of the group last failed, and since when it has been in its current state."""
+    """Return (time of failure, time of last state change) for the group's most recently failed critical resource."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     statuses = report.record.resources if report is not None else {}
@@ -243,7 +245,6 @@ def _has_failed(status: GroupStatus, spec: ResourceSpec) -> bool:
 
 
 def _groups(view: ClusterView, changed: list[str]) -> set[str]:
-    """Return the groups that the changed keys concern."""
     if keys.INTENT_CLUSTER in changed:
         return {*view.stored_groups}
     found: set[str] = set()

@@ -1,6 +1,6 @@
-"""Build a node's status of its own lease lapses (suspensions) and stalls, and interpret such statuses.
+"""Build and interpret a node's status record of its lease expiries and stalls.
 
-`model.cluster.lapses` defines the records. A reader takes only durations from them, and places these on its own clock.
+`model.cluster.lapses` defines the records. Other nodes use only the durations in them, because clocks may differ.
 """
 
 from __future__ import annotations
@@ -18,22 +18,22 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import wants_online
 
 REPORT_DELAY_S: Final = 0.5
-"""Seconds from a resumption until its report. By then, the node has reported the groups that must restart."""
+"""Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
 
 
 class _Lapse(MutableState):
-    """What this node has observed about its last period without a lease. Times are seconds since boot."""
+    """The local node's observations about its last period without a lease. Times are seconds since boot."""
 
     incarnation: str
     since: float
     last_heard_at: float
-    """When the last heartbeat before the suspension arrived; 0.0 if this node still heard another one."""
+    """When the last heartbeat before the suspension arrived; 0.0 if another node was still reachable."""
     boots: frozenset[str]
-    """The boot ids of the nodes that were silent. A node that comes back after a reboot was not partitioned."""
+    """The boot ids of the unreachable nodes. A node that comes back after a reboot was not partitioned."""
     owned: tuple[str, ...]
     """The groups that ran on this node when the lease expired."""
     was_reached: bool = False
-    """True if packets arrived although all nodes were silent. Clients were then served until the lease expired."""
+    """True if packets arrived although no heartbeats did. Clients were then served until the lease expired."""
     frozen: tuple[str, ...] = ()
     heard_again_at: float = 0.0
     resumed_at: float = 0.0
@@ -42,18 +42,18 @@ class _Lapse(MutableState):
 
 
 class LapseTracker:
-    """Builds this node's status of its suspensions and stalls, from the reports of its sentinel."""
+    """Builds the local node's status record of lease expiries and stalls, from the sentinel process's reports."""
 
     def __init__(self, node: int, view: ClusterView, received_packets: Callable[[], int]) -> None:
         self._node, self._view, self._received_packets = node, view, received_packets
         self._received_when_alone: int | None = None
         self._last: _Lapse | None = None
         self._pauses: list[Pause] = []
-        """The pauses that are not in the store yet."""
+        """The stalls and network outages that are not in the store yet."""
         self._stalled_at: float | None = None
 
     def handle_report(self, report: Report, wall_s: float) -> None:
-        """Process a report of the sentinel."""
+        """Detect stalls, and the expiry or return of the lease, in a state report from the sentinel process."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(Pause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
         self._stalled_at = report.stalled_at
@@ -82,16 +82,16 @@ class LapseTracker:
         elif report.lease_until > last.since and not last.resumed_at:
             last.resumed_at, last.is_new_incarnation = report.now, report.incarnation != last.incarnation
             if last.is_new_incarnation and not (last.last_heard_at and last.heard_again_at):
-                self._last = None  # the member record says everything
+                self._last = None  # the member record already covers this case
 
     @property
     def due_at(self) -> float | None:
-        """When `status` must be called next; None if nothing waits for a report."""
+        """When `status` must next be called to report a regained lease, in seconds since boot; None if not needed."""
         last = self._last
         return last.resumed_at + REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
 
     def status(self, now: float, wall_s: float) -> LapsesStatus | None:
-        """Return the status that this node must write; None if the store is up to date."""
+        """Return the node's updated record of lease expiries and stalls; None if the stored one is up to date."""
         known = self._view.lapses.get(self._node)
         written, last = known.record if known is not None else LapsesStatus(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
@@ -143,13 +143,13 @@ class LapseTracker:
 
 
 class ResumptionTracker:
-    """Finds the resumptions that nodes have reported since the last call. The first call finds none."""
+    """Detects new reports from nodes that have regained their lease after a suspension."""
 
     def __init__(self) -> None:
         self._seen: dict[int, float] | None = None
 
     def poll(self, view: ClusterView) -> list[tuple[int, Resumption]]:
-        """Return each new resumption with its node."""
+        """Return (node, report) for each node that has regained its lease since the last call; empty at first."""
         found = {node: one for node, known in view.lapses.items() if (one := known.record.resumption) is not None}
         seen, self._seen = self._seen, {node: one.at_s for node, one in found.items()}
         return (
@@ -158,12 +158,12 @@ class ResumptionTracker:
 
 
 def interrupted_s(resumption: Resumption) -> float:
-    """Return the downtime of the frozen groups, in seconds."""
+    """Return the downtime, in seconds, of the groups that were frozen while their node had no lease."""
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
 
 
 def exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resumption) -> bool:
-    """Return True if the node of a group that can be suspended had no lease for longer than the group allows."""
+    """Return True if a suspendable group's node had no lease for at least the group's `suspend_limit_s`."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
         return False
@@ -171,23 +171,23 @@ def exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resumption
 
 
 def kill_reason(view: ClusterView, group: str, resumption: Resumption) -> str:
-    """Return why a node without a lease has killed this group."""
+    """Explain why a node killed this group, instead of keeping it frozen, while the node had no lease."""
     if exceeded_suspend_limit(view, group, resumption):
         return f"it was suspended for {view.groups[group].record.suspend_limit_s} s, which is its suspend_limit_s"
     return suspend_obstacle(view, group) or "it could not be frozen; the log of the node says why"
 
 
 def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:
-    """Return how long after the resumption a killed group reached its current state, by its node's clock."""
+    """Return the seconds that a killed group needed to restart after its node regained the lease."""
     known = view.facts.get((node, group))
     times = (one.changed_at_s for one in known.record.resources.values()) if known is not None else ()
     return min(max(0.0, max(times, default=0.0) - resumption.at_s), resumption.ago_ms / 1000)
 
 
 def served_after_loss_s(view: ClusterView, node: int) -> float:
-    """Return how long a lost node kept serving clients after its last heartbeat, as far as the cluster knows.
+    """Return the seconds for which a lost node is known to have served clients after its last heartbeat.
 
-    A drill that isolates a node does not affect its clients, so the node serves until its lease expires.
+    This is 0, except in a drill that isolates the node: clients still reach it until its lease expires.
     """
     drills = (known.record for known in view.drills.values())
     is_isolated = any((one.node, one.kind, one.state) == (node, "isolate", "running") for one in drills)
@@ -195,9 +195,10 @@ def served_after_loss_s(view: ClusterView, node: int) -> float:
 
 
 def stopped_for_s(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
-    """Return how long ago a node lost its right to run resources, if its new member record says so; otherwise 0.0.
+    """Return the seconds since a node lost its right to run resources, per its new member record; 0.0 if unknown.
 
-    The record has the coordinator's timestamps. Only that node can also count the time that the write has taken.
+    The record's timestamps are from the coordinator's clock, so the write latency is included only if `observer` is the
+    coordinator.
     """
     coordinator = view.authority.coordinator
     is_writer = coordinator is not None and coordinator.record.node == observer

@@ -1,4 +1,4 @@
-"""Track an open incident, with its cause and the groups that have not settled yet, and build its record."""
+"""Track an ongoing incident, with its cause and the groups that have not recovered yet, and build its record."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
 
 
 class Timeline:
-    """Collects the steps of one incident, with their times."""
+    """Collects the timestamped events of one incident."""
 
     def __init__(self) -> None:
         self._entries: list[tuple[float, str, str]] = []
@@ -38,11 +38,11 @@ class Timeline:
         self._latest: dict[str, tuple[float, str, str]] = {}
 
     def add(self, at_s: float, node: str, code: str, **values: object) -> None:
-        """Add a step of `node` to the timeline. `code` selects the text from the message catalog."""
+        """Add an event on `node` to the timeline. `code` selects the text from the message catalog."""
         self._entries.append((at_s, node, filled(STEPS[code].text, values)))
 
     def add_group_step(self, view: ClusterView, code: str, affected_group: AffectedGroup, of: int, at_s: float) -> None:
-        """Add a step of one group to the timeline. `of` is the number of groups in the incident."""
+        """Add an event about one group to the timeline. `of` is the total number of groups in the incident."""
         known = view.assignments.get(affected_group.group)
         to = node_name(view, known.record.to) if known is not None else ""
         node = node_name(view, affected_group.owner) if code != "deleted" else ""
@@ -83,7 +83,6 @@ def describe_outcomes(view: ClusterView, affected_groups: list[AffectedGroup], b
 
 
 def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
-    """Describe where the groups are online. Each named group is listed with its own node."""
     by_node: dict[int, list[AffectedGroup]] = {}
     for one in online:
         by_node.setdefault(one.owner, []).append(one)
@@ -120,7 +119,7 @@ class OpenIncident:
     detail: str
     began_s: float
     detected_s: float
-    """When the cluster suspected the lost node, or when the owner gave up the failing group."""
+    """When the cluster suspected the lost node, or when the owner stopped trying to restart the failing group."""
     subject: str = ""
     """The name of the resource that failed."""
     affected_groups: dict[str, AffectedGroup] = field(default_factory=dict)
@@ -136,36 +135,36 @@ class OpenIncident:
     resumed_s: float = 0.0
     """When the last suspended node resumed."""
     revisions: set[str] = field(default_factory=set)
-    """The revisions that added its nodes. A node that saw them in another order has chosen another one as the id."""
+    """The store revisions at which its nodes were added. Another node may have chosen any of them as the id."""
     is_new_start: bool = False
-    """True if the coordinator had to form the cluster again, so that the nodes which are still missing failed, too."""
+    """True if the coordinator had to form the cluster again. Nodes that are still missing then failed, too."""
     lapsed_s: float | None = None
-    """When a node of the incident lost its lease although its machine ran. Other nodes may report the same cause."""
+    """When an affected node lost its lease although its machine kept running. Others may report the same cause."""
     settled_s: float = 0.0
     """When the last node of the incident was declared down, or resumed."""
     waits_until_s: float = 0.0
-    """Until when the incident stays open for such reports."""
+    """Until when the incident stays open for reports from other affected nodes."""
 
     def add_group(self, affected_group: AffectedGroup) -> None:
-        """Add a group that the incident concerns."""
+        """Add a group that is affected by the incident."""
         self.affected_groups[affected_group.group] = affected_group
         self.unsettled_groups.add(affected_group.group)
 
     def add_kills(self, view: ClusterView, node: int, resumption: Resumption, lapsed_s: float) -> None:
-        """Add to the timeline why a node killed groups after it had lost its lease at `lapsed_s`."""
+        """Add timeline entries for the groups that a node killed after its lease expired at `lapsed_s`."""
         for group in [one for one in resumption.killed if one in view.groups][:MAX_DETAILED_GROUPS]:
             spec, why = view.groups[group].record, kill_reason(view, group, resumption)
             at_s = lapsed_s + (spec.suspend_limit_s if exceeded_suspend_limit(view, group, resumption) else 0.0)
             self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
     def awaits_report(self, view: ClusterView) -> bool:
-        """Return True if a node may still report that it was affected by the same cause."""
+        """Return True if another node may still report a lease expiry that belongs to this incident."""
         is_alone = len({*self.lost, *self.resumed}) == 1
         expected = (view.authority.up().keys() - set(self.lost)) | (set() if is_alone else self.kept_running)
         return not expected <= self.resumed.keys()
 
     def hand_over_group(self, group: str, now_s: float, why: str) -> None:
-        """Close the group in this incident, because another incident has taken it over."""
+        """Stop tracking a group in this incident, because its new owner has failed and a newer incident covers it."""
         if group in self.unsettled_groups:
             self.unsettled_groups.remove(group)
             self.affected_groups[group].finish("next_owner_failed", now_s, why)
@@ -177,7 +176,7 @@ class OpenIncident:
             if self.detail:  # the sentence of the incident has the error
                 one.why = one.why.replace(f": {self.detail}", "")
         detect_ms = round(1000 * (self.detected_s - self.began_s))
-        stayed = {node for node, one in self.resumed.items() if not one.is_new_incarnation}  # nobody needed a proof
+        stayed = {node for node, one in self.resumed.items() if not one.is_new_incarnation}  # no fencing was needed
         each = [
             (one, one.durations(detect_ms, self.resumed_s if one.previous in stayed else self.detected_s))
             for one in affected_groups
@@ -205,7 +204,7 @@ class OpenIncident:
         )
 
     def _nodes(self) -> tuple[int, ...]:
-        """Return the nodes that the incident is about. After the loss of a node, others may just have waited for it."""
+        """After the loss of a node, the nodes that were only suspended as a consequence are omitted."""
         further = {
             "node_lost": [],
             "suspension": list(self.resumed),
@@ -214,7 +213,7 @@ class OpenIncident:
         return tuple(sorted({self.node, *self.lost, *further[self.cause]}))
 
     def _sentence(self, view: ClusterView) -> str:
-        """Return the summary: what happened and, after a semicolon, the outcome for the groups."""
+        """The format matters to alerts: the cause, a semicolon, then the outcome for the groups."""
         frozen = {group for one in self.resumed.values() for group in one.frozen} & self.affected_groups.keys()
         others = [one for group, one in self.affected_groups.items() if group not in frozen]
         outcomes = describe_outcomes(view, others, self.began_s)

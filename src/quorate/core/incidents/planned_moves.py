@@ -24,38 +24,34 @@ from quorate.model.resources.workload import Assignment, wants_online
 from quorate.model.text.formatting import readable, seconds
 
 QUIET_S: Final = 2.0
-"""The moves of a change are finished when nothing has moved for this many seconds. A drain moves some groups later."""
+"""A request's moves are complete when no group has moved for this many seconds. A drain moves some groups later."""
 MAX_OPEN_S: Final = 1800.0
-"""After this time (seconds) the moves are recorded even if some groups are not settled."""
+"""Seconds after which planned moves are recorded even if some groups have not reached a final state."""
 GROUPS_KEPT: Final = 100
 ENDED_KEPT: Final = 50
 
 
 class _Request(MutableState):
-    """An administrator's request that moves groups, and the revision that created it."""
-
     marker: str
     revision: int
 
 
 class _OpenMoves(MutableState):
-    """The moves that one change requested, while they are in progress."""
-
     began_s: float
     last_s: float
-    """When something happened last."""
+    """The time of the most recent progress."""
     groups: dict[str, AffectedGroup] = {}
 
     def is_over(self, now_s: float) -> bool:
-        """Return True if the moves can be recorded."""
+        """Return True if all groups have finished moving, or if tracking has timed out."""
         settled = all(group.done for group in self.groups.values())
         return (settled and now_s >= self.last_s + QUIET_S) or now_s >= self.began_s + MAX_OPEN_S
 
 
 class MoveRecorder:
-    """Tracks planned moves from changes of the cache.
+    """Tracks planned group moves from changes in the cached cluster state.
 
-    Call `update` after changes, and write the records in `ended`.
+    Call `update` after each change, and persist the records that appear in `ended`.
     """
 
     def __init__(self) -> None:
@@ -63,7 +59,7 @@ class MoveRecorder:
         """Moves that have finished but are not in the store yet, by the revision of their change."""
         self._open: dict[int, _OpenMoves] = {}
         self._requests: dict[str, _Request] = {}
-        """The current requests, by the key of the intent that contains them."""
+        """The current move requests, by the store key of the desired-state record that contains them."""
         self._leaving: dict[str, int] = {}
         """The groups that are leaving their nodes, each with the number of its assignment."""
 
@@ -73,7 +69,7 @@ class MoveRecorder:
         return bool(self._open)
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, now_s: float) -> None:
-        """Update the planned moves for the changed keys. If `changed` is None, every key may have changed."""
+        """Update the tracked moves after the store keys in `changed` were modified (None: all keys)."""
         kept = (
             [
                 *(keys.INTENT_GROUP + group for group in view.intents),
@@ -100,7 +96,6 @@ class MoveRecorder:
     def _advance(
         self, view: ClusterView, revision: int, moves: _OpenMoves, now_s: float, touched: AbstractSet[str]
     ) -> None:
-        """Update these groups. If all moves of the change have finished, build their record."""
         for name in touched & moves.groups.keys():
             if not (group := moves.groups[name]).done:
                 group.update(view, now_s)
@@ -153,7 +148,6 @@ class MoveRecorder:
 
 
 def _key_of_request(now: Assignment) -> str:
-    """Return the key of the intent that can contain the request because of which a group leaves its node."""
     match now.cause:
         case "moved":
             return keys.INTENT_GROUP + now.group
@@ -166,7 +160,7 @@ def _key_of_request(now: Assignment) -> str:
 
 
 def _record(view: ClusterView, revision: int, moves: _OpenMoves, now_s: float) -> PlannedMoves:
-    """Return the record of these moves, with the groups that the same change has moved earlier."""
+    """Merge with the stored record, because the same request may have moved other groups earlier."""
     known = view.planned_moves.get(revision)
     earlier = known.record if known is not None else PlannedMoves(revision=revision, groups=())
     groups = [group for group in earlier.groups if group.id not in moves.groups]
@@ -193,7 +187,7 @@ def _moved_group(group: AffectedGroup, now_s: float) -> MovedGroup:
 
 
 def moves_sentence(view: ClusterView, moves: PlannedMoves) -> str:
-    """Return where the groups went, how long that took, and which groups are not online."""
+    """Summarize planned moves in one line: where the groups went, how long that took, and which are not online."""
     online = [group for group in moves.groups if group.outcome == "online"]
     description = [_online_groups(view, online, moves.more_groups)] if online else []
     for outcome in dict.fromkeys(group.outcome for group in moves.groups if group.outcome != "online"):

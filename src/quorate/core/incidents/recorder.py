@@ -1,12 +1,12 @@
-"""Detect incidents from the cache: when they begin, what happens, and when they end (design §1, promise 5).
+"""Detect the beginning, the events and the end of incidents from the cached cluster state (design §1, promise 5).
 
-Every node that watches the same store finds the same incidents with the same ids, at slightly different times. So
+All nodes watch the same store and derive the same incidents with the same ids, at slightly different times. So
 whichever node is coordinator when an incident ends can write its record.
 
-`IncidentRecorder` remembers the state of every node and every suspicion, and compares only the records that changed. An
-incident begins when a node that owned groups goes down, when a node reports a suspension, or when an owner gives up a
-group. Nodes that lose their leases at the same time are one incident. An incident ends when all its groups have
-settled. The first call of `update` only records the current state and opens no incident.
+An incident begins when a node that owned groups goes down, when a node reports a lease expiry, or when an owner stops
+trying to restart a group. Nodes that lose their leases at the same time form one incident. An incident ends when all
+its groups have reached a final state. The first call of `IncidentRecorder.update` only takes a baseline and opens no
+incident.
 """
 
 from __future__ import annotations
@@ -41,17 +41,17 @@ from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupSta
 from quorate.model.text.formatting import pluralize
 
 MAX_OPEN_S = 1800.0
-"""After this time (seconds) an incident is closed even if some of its groups are not settled."""
+"""Seconds after which an incident is closed even if some of its groups have not reached a final state."""
 ENDED_KEPT = 50
 SAME_CAUSE_WINDOW_S = 0.5
-"""Node failures within this many seconds have the same cause. For a lost lease, one lease time is added."""
+"""Node failures within this many seconds form one incident. For lease expiries, the lease duration is added."""
 REPORT_WAIT_S = 2.0
-"""How long an incident waits for more nodes with the same cause, in seconds. After a network outage, it also waits
-for their links (rule 16)."""
+"""Seconds that an incident stays open for more nodes with the same cause. After a network outage, the time for their
+links to recover is added (rule 16)."""
 
 
 class SeenSuspicion(MutableState):
-    """Remembers when a node was suspected, by which node, and how long it had been silent."""
+    """When a node was suspected of failure, by which node, and how long its heartbeats had been missing."""
 
     incarnation: str
     at_s: float
@@ -60,9 +60,9 @@ class SeenSuspicion(MutableState):
 
 
 class IncidentRecorder:
-    """Detects the cluster's incidents from changes of the cache.
+    """Detects incidents from changes in the cached cluster state.
 
-    Call `update` after changes, and take finished incidents from `ended`.
+    Call `update` after each change, and take finished incidents from `ended`.
     """
 
     def __init__(self, node: int = 0) -> None:
@@ -91,7 +91,7 @@ class IncidentRecorder:
         return bool(self._open)
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, now_s: float, wall_s: float) -> None:
-        """Update the incidents for the changed keys. If `changed` is None, every key may have changed.
+        """Update the incidents after the store keys in `changed` were modified (None: all keys).
 
         `now_s` comes from a monotonic clock. `wall_s` is the wall-clock time that users see.
         """
@@ -175,10 +175,9 @@ class IncidentRecorder:
     def _open_for_lost_node(
         self, view: ClusterView, member: MemberRecord, proof: str, incident: str, now_s: float, stopped_s: float
     ) -> None:
-        """Open an incident for a node whose incarnation ended without a clean stop.
+        """Open an incident for a node that went down without a clean stop.
 
-        The incident begins with the last sign of life, or at `stopped_s`, when the node could run no resources any
-        more. The earlier time counts.
+        It begins at the node's last heartbeat or at `stopped_s` (the loss of its lease), whichever is earlier.
         """
         seen = self._suspected.pop(member.node, None)
         if seen is not None and seen.incarnation != member.incarnation:
@@ -224,9 +223,9 @@ class IncidentRecorder:
     def _with_same_cause(
         self, view: ClusterView, node: int, began_s: float, until_s: float, *, has_run: bool
     ) -> OpenIncident | None:
-        """Return the open incident of other nodes that began at the same time, or while one of them had no lease.
+        """Return an open incident of other nodes that overlaps in time with the outage of `node`, or None.
 
-        `has_run` is True if the machine of `node` kept running, so that its problem began at some time within its last
+        `has_run` is True if the machine of `node` kept running, so that its outage began at some time within its last
         lease. Without quorum, a suspicion reaches the store only when the nodes resume, and so appears to be new.
         """
         lease_s = timings_of(view.cluster_spec).lease_s
@@ -239,7 +238,6 @@ class IncidentRecorder:
         return None
 
     def _add_resumption(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
-        """Add a resumed node to the open incident with the same cause. Open an incident if there is none."""
         resumed_s = now_s - resumption.ago_ms / 1000
         began_s, lapsed_s = resumed_s - interrupted_s(resumption), resumed_s - resumption.suspended_ms / 1000
         made = self._with_same_cause(view, node, began_s, resumed_s, has_run=True)
@@ -269,7 +267,7 @@ class IncidentRecorder:
         self._open[made.id] = made
 
     def _add_isolation(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
-        """Record that a lost node had only been isolated. If that holds for several nodes, the networks have failed."""
+        """Record that a lost node was only partitioned. If all lost nodes were, the incident is a network outage."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
@@ -286,10 +284,6 @@ class IncidentRecorder:
     # ---------------------------------------------------------------- groups
 
     def _check_group(self, view: ClusterView, group: str, now_s: float) -> None:
-        """Record since when the group fails, and open an incident if its owner gives it up.
-
-        If the group belongs to an open incident already, no other incident is opened.
-        """
         assigned = view.assignments.get(group)
         status = view.group_status(assigned.record) if assigned is not None else None
         self._add_preempted_group(view, group, now_s)
@@ -325,16 +319,16 @@ class IncidentRecorder:
         self._open[own_id] = made
 
     def _free_id(self, revision: int) -> str:
-        """Return an id that no other incident has.
+        """Return a unique incident id based on a store revision.
 
-        An owner can report several groups in one transaction, and each group gets its own incident. A node that forms
-        the cluster ends the previous incarnations of two nodes in one transaction.
+        One transaction can open several incidents: an owner can report several failed groups at once, and forming the
+        cluster can end the incarnations of two nodes.
         """
         ids = (str(revision), *(f"{revision}.{further}" for further in range(2, len(self._open) + len(self.ended) + 3)))
         return next(own for own in ids if own not in self._open and own not in self.ended)
 
     def _add_preempted_group(self, view: ClusterView, group: str, now_s: float) -> None:
-        """Add a group to an incident if it was preempted by one of its groups, or needs one of its failed instances."""
+        """Add a group to an incident if an affected group preempted it, or if it depends on a failed clone instance."""
         assigned, before = view.assignments.get(group), self._owned.get(group)
         if assigned is None or assigned.record.cause not in {"preempted", "followed"} or group not in view.groups:
             return
@@ -374,10 +368,6 @@ class IncidentRecorder:
 
 
 def _failed_before(view: ClusterView) -> dict[str, int]:
-    """Return the groups that were given up before this node began to record incidents.
-
-    No incident is opened for these groups.
-    """
     return {
         group: known.record.number
         for group, known in view.assignments.items()
@@ -386,7 +376,7 @@ def _failed_before(view: ClusterView) -> dict[str, int]:
 
 
 def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, str] | None:
-    """Return the failed resource of a group and the description of its failure; None if no resource has failed."""
+    """Return (resource name, error) for a failed resource of the group, or None."""
     for resource in view.resources_of.get(group, {}).values():
         one = status.resources.get(resource.id)
         if one is not None and (one.state in FAILED_STATES or one.state == "unable_to_stop"):
@@ -402,7 +392,7 @@ def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, s
 
 
 def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> bool:
-    """Return True if the group has failed in a late retry, or soon after a failover beyond its limit."""
+    """Also True if the group failed soon after a failover that exceeded its failover limit."""
     limit = failover_limit(view, view.groups[now.group].record)
     is_beyond = now.cause == "resource_failed" and len(counted_failovers(view, now)) > limit
     failed = (one for one in _critical_statuses(view, now.group, status) if one.state in FAILED_STATES)
@@ -420,6 +410,6 @@ def _nodes(changed: list[str]) -> set[int]:
 
 
 def changed_groups(changed: Iterable[str]) -> set[str]:
-    """Return the groups whose assignments or states are under these keys."""
+    """Return the ids of the groups whose assignment or status record is among the `changed` store keys."""
     statuses = {key.rpartition("/")[2] for key in changed if key.startswith(keys.STATUS) and "/group/" in key}
     return statuses | {key.removeprefix(keys.ASSIGNMENT) for key in changed if key.startswith(keys.ASSIGNMENT)}

@@ -10,9 +10,9 @@ from quorate.model.monitoring.incident import IncidentGroup, IncidentOutcome, Ph
 from quorate.model.resources.workload import is_as_desired, wants_online
 
 SETTLED_AFTER_S = 5.0
-"""Seconds without a new decision after which a group that was given up or is on hold counts as settled."""
+"""Seconds without a new placement decision after which a failed or on-hold group's outcome is considered final."""
 _UNINFORMATIVE = frozenset({"owner_lost", "excluded_this_round", "by_number"})
-"""Reasons that add nothing to the sentence of the incident."""
+"""Reason codes that add nothing to an incident's summary."""
 
 
 class AffectedGroup(MutableState):
@@ -26,8 +26,7 @@ class AffectedGroup(MutableState):
     previous: int
     owner: int
     movable_since_s: float | None
-    """Since when the coordinator may decide about the group, because its owner's loss is proved or its owner gave it
-    up."""
+    """Since when the group may fail over: its owner is confirmed stopped, or has stopped trying to restart it."""
     number: int
     """Number of the newest assignment of the group that this node has seen."""
     stop_ordered_s: float | None = None
@@ -39,11 +38,11 @@ class AffectedGroup(MutableState):
     outcome: IncidentOutcome = "not_finished"
     why: str = ""
     failed_on: tuple[int, ...] = ()
-    """The further nodes that gave the group up during the incident."""
+    """The other nodes on which the group also failed during the incident."""
 
     @property
     def done(self) -> bool:
-        """True if the group is settled, or if another incident has taken it over."""
+        """True if the group has reached a final state, or if a newer incident covers it."""
         return self.done_s is not None
 
     def finish(self, outcome: IncidentOutcome, now_s: float, why: str = "") -> None:
@@ -51,7 +50,7 @@ class AffectedGroup(MutableState):
         self.outcome, self.done_s, self.why = outcome, now_s, why
 
     def update(self, view: ClusterView, now_s: float) -> list[str]:
-        """Return what has happened to the group since the last call, as codes of the message catalog.
+        """Update the group's progress in the incident, and return the message codes of its new timeline events.
 
         If the group has reached its final state, also record its outcome.
         """
@@ -102,9 +101,9 @@ class AffectedGroup(MutableState):
         return event_codes
 
     def durations(self, detect_ms: int, fenced_from_s: float) -> PhaseDurations:
-        """Return how long each phase of the incident took for the group.
+        """Return how long each failover phase (detect, fence, decide, stop, start) took for the group.
 
-        `fenced_from_s` is when the lost owner was suspected, or when the group was given up.
+        `fenced_from_s` is when the lost owner was suspected, or when the owner stopped trying to restart the group.
         """
         movable_since_s = self.movable_since_s
         decided_s = self.stop_ordered_s if self.stop_ordered_s is not None else self.assigned_s
@@ -117,7 +116,7 @@ class AffectedGroup(MutableState):
         )
 
     def record(self, durations: PhaseDurations) -> IncidentGroup:
-        """Return what the record of the incident says about the group."""
+        """Build the group's entry for the stored incident record."""
         return IncidentGroup(
             id=self.group,
             name=self.name,

@@ -1,7 +1,6 @@
-"""Decide which nodes may not be admitted now, for reasons other than authority (behaviours 02 §1.5, §2.1, §5.3, §6).
+"""Decide which nodes may not join now, because of eviction, version or quarantine (behaviours 02).
 
-`core.authority` does not admit the nodes that this module bars. A barred node only has to wait: the bar does not prove
-that the node is off or that nothing runs on it.
+`core.authority` does not admit these nodes. That a node is barred does not imply that nothing runs on it.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from quorate.model.resources.workload import GroupSpec, Reason, wants_online
 
 
 def admission_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
-    """Return why the node may not be admitted now; None if it may be admitted."""
+    """Return the reason that blocks the node from joining the cluster now; None if it may join."""
     if not view.authority.is_listed(node):
         return Reason(code="not_listed", node=node)
     if view.node_intent(node).eviction is not None:
@@ -66,14 +65,14 @@ def _lacks_vote_of(view: ClusterView, node: int) -> bool:
 
 
 def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: float) -> bool:
-    """Return True if the nodes that are up do not bring the group online, and this node might."""
+    """Return True if the current members cannot bring the group online, but `node` might."""
     members = view.resources_of.get(group.id, {}).values()
     if not members or any(spec.possible_owners and node not in spec.possible_owners for spec in members):
         return False
     for own in view.assigned_ids(group.id):
         now = view.assignments[own].record
         if (lacking := missing_proof(view, own)) is not None:
-            return lacking.node == node  # its admission is the proof
+            return lacking.node == node  # its admission shows that nothing runs there
         is_left = (
             now.phase in {"hold", "choose"} or reason_to_leave(view.group_status(now), view.intent(own)) is not None
         )

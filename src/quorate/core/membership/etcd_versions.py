@@ -9,7 +9,7 @@ from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade,
 
 
 def etcd_versions(view: ClusterView) -> EtcdVersions:
-    """Return the versions of all members. The members of nodes that are down count, too: they will come back."""
+    """Return the etcd versions of all members, including those on nodes that are temporarily down."""
     reports = {node: software_of(view, node).etcd for node in sorted(view.nodes)}
     members = {
         view.nodes[node].record.name: report.running
@@ -24,7 +24,7 @@ def etcd_versions(view: ClusterView) -> EtcdVersions:
 
 
 def version_change_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
-    """Return a problem if a member on this machine must not start with the version `offered`."""
+    """Return a list with one problem if etcd on `machine` must not change to version `offered`; else empty."""
     step = check_etcd_upgrade(known, offered)
     if step is None:
         return []
@@ -37,7 +37,7 @@ def version_change_problems(known: EtcdVersions, machine: str, offered: str) -> 
 
 
 def installed_etcd_problems(view: ClusterView, node: int) -> list[Problem]:
-    """Return a problem if the member of a node must not start with the etcd that is installed there."""
+    """Return a list with one problem if the etcd version installed on `node` is unsafe to start; else empty."""
     known = view.nodes.get(node)
     installed = software_of(view, node).etcd.installed
     return version_change_problems(etcd_versions(view), known.record.name, installed) if known is not None else []

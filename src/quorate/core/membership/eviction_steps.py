@@ -1,9 +1,8 @@
 """Evict a node: find what prevents the eviction, and decide its next step (behaviours 02 §5.3, decision 0040).
 
-The request is in the node's intent. Each step is derived from the store and etcd's member list, so any process may
-crash between two steps. A node that is up first leaves by itself, because its member record must not be deleted while
-it may have a lease. Then `core.quorum.votes` removes its vote and its etcd member. Only after that are the node's
-records deleted.
+Each step is derived from the stored request and etcd's member list, so any process may crash between two steps. A node
+that is up first leaves the cluster, because its member record must not be deleted while it may have a lease. Then
+`core.quorum.votes` removes its vote and its etcd member. Only after that are the node's records deleted.
 """
 
 from __future__ import annotations
@@ -26,10 +25,7 @@ from quorate.model.records import Guard, Unchanged, Write, guard
 
 
 class EvictionWait(LocalValue):
-    """Next step of an eviction: wait.
-
-    `why` names the problem that delays the eviction; empty if there is no problem.
-    """
+    """Next step of a node eviction: wait. `why` names the problem that delays it, if there is one."""
 
     why: str = ""
 
@@ -49,10 +45,9 @@ NOTHING_TO_DO: Final = EvictionWait()
 
 
 def vote_obstacle(view: ClusterView, node: int) -> str:
-    """Return why the node's vote cannot be removed now; empty if it can be removed, or if the node has no vote.
+    """Return the reason that blocks removing the node's etcd vote now; empty if nothing does.
 
-    The votes are counted with and without pending voters, because it is not known whether pending voters vote (decision
-    0014).
+    Votes that are being changed may or may not be in effect, so both cases are checked (decision 0014).
     """
     up = view.able_to_vote()
     settled, pending = view.authority.voters, view.authority.pending_voters
@@ -109,7 +104,7 @@ def next_eviction_step(
         return NOTHING_TO_DO
     member_record = view.authority.members.get(node)
     if member_record is not None and member_record.record.state == "up":
-        return NOTHING_TO_DO  # a node that is up leaves by itself first
+        return NOTHING_TO_DO  # a node that is up first leaves the cluster
     spec = known.record
     if groups_that_need_proof(view, node):
         return EvictionWait(f"groups wait for the proof that {with_kind(spec.name)} is off")

@@ -16,13 +16,13 @@ from quorate.model.base import LocalValue
 
 
 class ExpulsionBudget(LocalValue):
-    """Says how many nodes the cluster may still declare down before an operator must check."""
+    """Rate-limit state: how many more nodes may be declared down before an operator must intervene."""
 
     limit: int
     used: int
     period_s: float
     until_s: float
-    """Wall time at which the oldest counted loss stops counting; 0 if no loss is counted."""
+    """Wall-clock time at which the oldest node loss leaves the rate-limit window; 0 if there is none."""
 
     @property
     def left(self) -> int:

@@ -1,6 +1,6 @@
-"""Delete everything that the cluster database knows about an evicted node (decision 0040).
+"""Delete all records of an evicted node from the cluster database (decision 0040).
 
-The last transaction deletes the node's own records. It also starts a rotation of the shared keys, because the evicted
+The last transaction deletes the node's main records. It also starts a rotation of the shared keys, because the evicted
 machine still has them. The node's statuses and its entries in owner lists grow with the cluster. If they do not fit
 into this transaction, earlier ones remove them.
 """
@@ -40,7 +40,7 @@ def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> Ev
 def cleanup_writes(
     view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
-    """Return the writes that delete the node's statuses and remove it from owner lists. Append their guards.
+    """Return the etcd writes that remove an evicted node's statuses and owner-list entries; extend `guards`.
 
     The second value is False if they do not all fit into one transaction.
     """
@@ -71,7 +71,7 @@ def _references(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterat
 
 
 def node_deletion_writes(view: ClusterView, spec: NodeSpec, evicted: EvictedNode, guards: list[Guard]) -> list[Write]:
-    """Return the writes that delete the node's own records, and add guards for the records that they change."""
+    """Return the etcd writes that delete an evicted node and start a key rotation; extend `guards` for them."""
     node, begun = spec.node, view.key_change
     guards.append(guard(keys.KEY_CHANGE, begun))
     return [

@@ -21,7 +21,7 @@ from quorate.model.cluster.membership import NodeFailures
 from quorate.model.records import Guard, Put, Unchanged, guard
 
 PERIOD_S: Final = 3600.0
-"""Failures within this time (seconds) are counted together."""
+"""Sliding window in which a node's failures count toward quarantine, in seconds."""
 
 FAILURES_KEPT: Final = 64
 
@@ -29,18 +29,18 @@ CLOCK_TOLERANCE_S: Final = 300.0
 """The maximum expected skew between the wall clocks of two coordinators, in seconds."""
 
 FAILURE_PROOFS: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
-"""Proofs of incarnations that ended without a clean stop."""
+"""Values of `MemberRecord.proof` which mean that the node failed, rather than shut down cleanly."""
 
 
 class Quarantine(LocalValue):
-    """Says how many failures led to a node's quarantine, and until when the quarantine lasts."""
+    """A node's quarantine: the number of failures that caused it, and when it ends."""
 
     failures: int
     until_s: float
 
 
 class SharedOutageTracker:
-    """Remembers which incarnations have lost their lease together with this node, and have not worked since."""
+    """Tracks nodes that lost their lease in the same outage as this node, so that they are not quarantined."""
 
     def __init__(self) -> None:
         self.victims: frozenset[Peer] = frozenset()
@@ -49,9 +49,9 @@ class SharedOutageTracker:
         self._lease_until = self._renewed_at = 0.0
 
     def handle_report(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
-        """Process the sentinel's latest report.
+        """Update the set of nodes affected by a shared outage from the sentinel's latest report.
 
-        A longer lease can outlast an outage in which those of others expire.
+        `profile_lease_s` is the normal lease: a longer one can outlast an outage in which those of others expire.
         """
         if report.lease_until != self._lease_until:
             self._lease_until, self._renewed_at = report.lease_until, report.now
@@ -73,12 +73,11 @@ def quarantine_threshold(view: ClusterView) -> int:
 
 
 def _counts(view: ClusterView) -> bool:
-    """Return True if the cluster counts failures of nodes, for a quarantine or for the expulsion limit."""
     return quarantine_threshold(view) > 0 or (view.cluster is not None and view.cluster.record.expulsion_limit > 0)
 
 
 def failures_of(view: ClusterView, node: int) -> NodeFailures:
-    """Return the counted failures of a node."""
+    """Return the recorded failure history of a node; an empty one if it has none."""
     known = view.node_failures.get(node)
     return known.record if known is not None else NodeFailures()
 
@@ -155,7 +154,7 @@ def quarantine_of(view: ClusterView, node: int, wall_s: float) -> Quarantine | N
 
 
 def waiting_in_quarantine(view: ClusterView, wall_s: float) -> list[int]:
-    """Return the nodes in quarantine that ask to be admitted and are heard. A join request alone may be stale."""
+    """Return the quarantined nodes that want to join and send heartbeats. A join request alone may be stale."""
     up = view.authority.up()
     asking = (node for node in sorted(view.authority.joins.keys() - up.keys()) if quarantine_of(view, node, wall_s))
     return [node for node in asking if any(node in (view.authority.hears(other) or ()) for other in up)]

@@ -1,7 +1,4 @@
-"""Decide which releases may work together, and when a cluster may use new features.
-
-The rules about releases are those of behaviours 02 §2.1 and decision 0043.
-"""
+"""Decide which releases may work together, and when a cluster may use new features (decision 0043)."""
 
 from __future__ import annotations
 
@@ -23,17 +20,16 @@ PROPERTY_LEVELS: Final = {
 
 
 class ReleaseRange(LocalValue):
-    """A cluster's ClusterHighestVersion and ClusterLowestVersion, as release numbers."""
+    """The range of releases that a cluster is compatible with (ClusterHighestVersion, ClusterLowestVersion)."""
 
     highest: int
     lowest: int
 
 
 def release_range(active: Iterable[Software]) -> ReleaseRange | None:
-    """Return the range of releases with which the nodes that are up can work; None if no node is up.
+    """Return the range of releases with which all active nodes are compatible; None if there are none.
 
-    `highest` is the lowest release of all nodes that are up. `lowest` is the highest of the lowest releases with which
-    they are compatible.
+    `highest` is the oldest release that a node runs. `lowest` is the oldest release that every node supports.
     """
     found = tuple(active)
     if not found:
@@ -53,17 +49,17 @@ def active_software(view: ClusterView, without: int = 0) -> tuple[Software, ...]
 
 
 def functional_level(view: ClusterView) -> int:
-    """Return the release whose record formats the cluster may use."""
+    """Return the cluster's functional level: the release whose features and record formats it may use."""
     return view.cluster.record.functional_level if view.cluster is not None else 1
 
 
 def newer_properties(kind: str, names: Iterable[str], release: int) -> list[str]:
-    """Return those properties of a resource type or another kind of object that a release does not know."""
+    """Return the properties in `names` that were added to the object kind or type `kind` after `release`."""
     return [name for name in names if release < PROPERTY_LEVELS.get((kind, name), 0)]
 
 
 def level_problems(view: ClusterView, kind: str, names: Iterable[str]) -> list[Problem]:
-    """Return a problem for each of these properties that a node with an older release would not know."""
+    """Return a problem for each property in `names` that needs a higher functional level than the cluster's."""
     return [
         error("property_needs_level", where=name, property=name, level=PROPERTY_LEVELS[kind, name])
         for name in newer_properties(kind, names, functional_level(view))
@@ -76,7 +72,7 @@ def version_to_install(view: ClusterView) -> str:
 
 
 def incompatibility(view: ClusterView, node: int, offered: Software) -> str:
-    """Return why a node with the software `offered` may not become active now; empty if it may."""
+    """Return a message that says why a node with the software `offered` may not join; empty if it may."""
     level = functional_level(view)
     if offered.release < level:
         return f"release {offered.release} does not support the functional level {level} of the cluster"

@@ -1,12 +1,11 @@
-"""Decide when a node announces its own addresses to its neighbors on a network (RFC 5227, RFC 4861).
+"""Decide when a node announces its IP addresses by gratuitous ARP or NDP (RFC 5227, RFC 4861).
 
-If a clone of a machine runs with the same addresses, it can get all packets for the original, because neighbors cache
-the MAC address that they saw last. The original then hears no other node. So a node that hears no other node on a
-network for half the suspicion time announces its address there. It thus gets its packets back before it suspects
-another node.
+A clone of a machine with the same addresses can get all packets for the original, because neighbors cache the MAC
+address that they saw last. So a node that receives no heartbeats on a network for half the suspicion timeout announces
+its address there, to get its packets back before it suspects another node.
 
-If the peers refuse a machine because another one counts as its node, the refused machine leaves the addresses to the
-other one. It announces them only after a long silence, because the other machine may have been powered off.
+A machine that its peers reject as a duplicate leaves the addresses to the other one. It announces them only after a
+long time without heartbeats, because the other machine may have been powered off.
 """
 
 from __future__ import annotations
@@ -16,8 +15,7 @@ from dataclasses import dataclass
 from typing import Final
 
 MIN_INTERVAL_S: Final = 0.5
-"""The minimum interval between two announcements on one network, in seconds. It doubles while the network stays
-silent."""
+"""Minimum interval between address announcements on one network. It doubles while no heartbeats arrive."""
 MAX_INTERVAL_S: Final = 10.0
 REFUSED_AFTER_S: Final = 30.0
 
@@ -29,19 +27,16 @@ class _Silence:
 
 
 class AnnouncementSchedule:
-    """Decides when one node announces its addresses on its networks.
-
-    All times are seconds on the node's boot-time clock.
-    """
+    """Schedules a node's gratuitous ARP or NDP announcements. All times are seconds since boot."""
 
     def __init__(self) -> None:
         self._silences: dict[str, _Silence] = {}
         self._announced_at: dict[str, float] = {}
 
     def due(self, silent: Collection[str], now: float, *, refused: bool) -> tuple[str, ...]:
-        """Return the networks on which the node must announce its own address now.
+        """Return the networks on which the node must announce its address now.
 
-        `silent` are the networks on which no node is heard. `refused` is True if another machine counts as this node.
+        No heartbeats arrive on the `silent` networks. `refused` is True if peers reject this machine as a duplicate.
         """
         self._silences = {network: self._silences.get(network) or _Silence(now) for network in sorted(silent)}
         found = []

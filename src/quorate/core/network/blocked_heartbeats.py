@@ -1,7 +1,7 @@
-"""Find nodes that are alive but do not hear each other, and tell a blocked port from a node that has just died.
+"""Find live nodes between which heartbeats are blocked, and tell that from a node that has just died.
 
-The nodes write to the store which peers they hear. These records are slightly stale: they may lack a node that has just
-started, and still show one that has just died. So heartbeats between two nodes count as blocked only after more time
+Each node writes to etcd from which peers it receives heartbeats. These records are slightly stale: they may lack a node
+that has just started, and still show one that has just died. So heartbeats are reported as blocked only after more time
 than it takes to declare a lost node down.
 """
 
@@ -14,19 +14,19 @@ from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 
 NodePair = tuple[int, int]
-"""Two nodes, of which the first does not hear the second."""
+"""A (receiver, sender) pair of nodes between which heartbeats do not arrive."""
 
 
 def are_path_reports_staggered(view: ClusterView) -> bool:
-    """Return True if the cluster is so large that its nodes stagger the writes of their path statuses."""
+    """Return True if the cluster is so large that nodes stagger their reports of heartbeat connectivity."""
     return len(view.nodes) > MAX_VOTERS
 
 
 def path_report_delay_s(view: ClusterView, node: int, timings: Timings) -> float:
-    """Return how many seconds a node waits before it writes which nodes it hears (decision 0269).
+    """Return a node's delay in seconds before it reports its heartbeat connectivity to etcd (decision 0269).
 
     When a node joins or fails, every other node writes a new status, and all nodes must read all of them. So in a large
-    cluster these writes are staggered, and begin only when a takeover is over.
+    cluster these writes are staggered, and begin only when the failover is over.
     """
     if not are_path_reports_staggered(view):
         return 0.0
@@ -34,7 +34,7 @@ def path_report_delay_s(view: ClusterView, node: int, timings: Timings) -> float
 
 
 def find_blocked_pairs(view: ClusterView) -> frozenset[NodePair]:
-    """Return every pair of nodes that are up although no heartbeat passes between them on any network."""
+    """Return each (receiver, sender) pair of live nodes whose heartbeats arrive on no network."""
     up = view.authority.up()
     received_by_node = {node: _received(view, node) for node in up if view.authority.hears(node) is not None}
     return frozenset(
@@ -45,7 +45,7 @@ def find_blocked_pairs(view: ClusterView) -> frozenset[NodePair]:
 
 
 def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
-    """Return the coordinator paired with each joining node with which it does not exchange heartbeats."""
+    """Return a (coordinator, node) pair for each joining node that exchanges no heartbeats with the coordinator."""
     coordinator = view.authority.coordinator
     leader = coordinator.record.node if coordinator is not None else 0
     heard = view.authority.hears(leader)
@@ -56,7 +56,7 @@ def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
 
 
 def possibly_down(view: ClusterView) -> frozenset[int]:
-    """Return the suspected nodes that count as up only because the expulsion limit is reached."""
+    """Return the suspected nodes that are not declared down only because the rate limit for that is reached."""
     if view.authority.expulsions_left != 0:
         return frozenset()
     return frozenset(node for node, known in view.authority.up().items() if known.record.suspicion is not None)
@@ -76,7 +76,6 @@ def one_way_peers(view: ClusterView, node: int) -> frozenset[int]:
 
 
 def _received(view: ClusterView, node: int) -> frozenset[int]:
-    """Return the nodes whose heartbeats arrive at `node`, whether or not they get the heartbeats of `node`."""
     known = view.paths.get(node)
     if known is None:
         return frozenset()
@@ -91,10 +90,7 @@ class BlockedPairTimers:
         self._since: dict[tuple[NodePair, tuple[str, str], tuple[str, str]], float] = {}
 
     def update(self, view: ClusterView, now: float, timeout_s: float) -> frozenset[NodePair]:
-        """Return the pairs whose heartbeats have been blocked for `timeout_s` seconds.
-
-        An admission restarts the count.
-        """
+        """Return the node pairs whose heartbeats have been blocked for `timeout_s`. A rejoin restarts the timer."""
         found = {
             (pair, _membership_state(view, pair[0]), _membership_state(view, pair[1]))
             for pair in find_blocked_pairs(view) | find_blocked_joiners(view)
@@ -104,7 +100,6 @@ class BlockedPairTimers:
 
 
 def _membership_state(view: ClusterView, node: int) -> tuple[str, str]:
-    """Return whether the node is up or asks to be admitted, and its incarnation."""
     up, join_request = view.authority.up().get(node), view.authority.joins.get(node)
     if up is not None:
         return "up", up.record.incarnation

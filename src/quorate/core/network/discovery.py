@@ -22,11 +22,10 @@ Subnet = ipaddress.IPv4Network | ipaddress.IPv6Network
 Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
 MIN_NODES: Final = 2
-"""The number of nodes that must have different addresses in a subnet before the subnet counts as a network.
+"""How many nodes need distinct addresses in a subnet before it is registered as a cluster network.
 
-The bridge of a container engine has the same subnet, and even the same address, on every machine, but does not connect
-the machines.
-"""
+The bridge of a container engine has the same subnet, and even the same address, on every machine, but does not
+connect the machines."""
 
 
 class DiscoveryResult(LocalValue):
@@ -42,8 +41,6 @@ class DiscoveryResult(LocalValue):
 
 
 class _Sighting(MutableState):
-    """Which nodes have an address in a subnet, and which other subnets are on the same adapters."""
-
     addresses: dict[int, str] = {}
     beside: list[frozenset[Subnet]] = []
 
@@ -55,10 +52,7 @@ def virtual_ips(view: ClusterView) -> frozenset[str]:
 
 
 def reportable_adapters(view: ClusterView, adapters: Iterable[AdapterStatus]) -> tuple[AdapterStatus, ...]:
-    """Return a node's adapters with the addresses that it must report.
-
-    Virtual IPs, fabric addresses and link-local addresses are left out.
-    """
+    """Return a node's network adapters without virtual IPs, the etcd overlay's and link-local addresses."""
     vips = virtual_ips(view)
     fabric = _fabric(view)
     found = []
@@ -70,7 +64,7 @@ def reportable_adapters(view: ClusterView, adapters: Iterable[AdapterStatus]) ->
 
 
 def is_other_machine(before: Iterable[AdapterStatus], now: Iterable[AdapterStatus]) -> bool:
-    """Return True if a node has none of its previous MAC addresses, so that another machine runs as the node."""
+    """Return True if a node has none of its previous MAC addresses, which means that the machine was replaced."""
     previous, current = ({card.hardware_address for card in cards} - {""} for cards in (before, now))
     return bool(previous and current) and not previous & current
 
@@ -110,7 +104,7 @@ def network_metrics(view: ClusterView) -> dict[str, int]:
 
 
 def timings_of(cluster: ClusterSpec) -> Timings:
-    """Return the timings within a subnet, from the cluster's profile and its own heartbeat settings."""
+    """Return the cluster's same-subnet timings: its timing profile plus any heartbeat overrides."""
     return heartbeat_settings_of(cluster).timings()
 
 
@@ -147,7 +141,7 @@ def heartbeat_intervals_of(
 
 
 def discover(view: ClusterView) -> DiscoveryResult:
-    """Return the records that must be written because the nodes reported new networks or addresses."""
+    """Compare the nodes' reported addresses with the stored ones; return the network and node specs to update."""
     if view.cluster is None:
         return DiscoveryResult()
     cluster = view.cluster.record
@@ -215,7 +209,6 @@ def _overlap(subnet: Subnet, prefix: str) -> bool:
 
 
 def _other_family(subnet: Subnet, sighting: _Sighting, networks: Mapping[str, NetworkSpec]) -> NetworkSpec | None:
-    """Return the network of the other IP version that is on the same adapters as this subnet, or None."""
     for spec in networks.values():
         prefixes = {ipaddress.ip_network(prefix) for prefix in spec.prefixes}
         if all(prefix.version != subnet.version for prefix in prefixes) and all(
@@ -231,7 +224,6 @@ def _free_name(taken: Iterable[str]) -> str:
 
 
 def _moved_nodes(view: ClusterView, networks: Iterable[NetworkSpec]) -> tuple[NodeSpec, ...]:
-    """Return new records for the nodes whose address on a network has changed."""
     changed: list[NodeSpec] = []
     networks = list(networks)
     for node, known in sorted(view.nodes.items()):
@@ -251,10 +243,7 @@ def _moved_nodes(view: ClusterView, networks: Iterable[NetworkSpec]) -> tuple[No
 
 
 def _address_in(here: Iterable[Interface], prefix: str, recorded: str) -> str:
-    """Return the node's address in the subnet `prefix`; empty if the node has none there.
-
-    If the node has several addresses in the subnet, the recorded address is preferred.
-    """
+    """Return the node's address in the subnet `prefix`, preferably the `recorded` one; empty if it has none."""
     subnet = ipaddress.ip_network(prefix)
     found = [str(interface.ip) for interface in here if interface.network == subnet]
     return recorded if recorded in found else next(iter(found), "")

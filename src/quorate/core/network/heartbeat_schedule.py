@@ -1,8 +1,8 @@
 """Decide when a node sends its regular heartbeats, so that all nodes of a cluster wake up at the same times.
 
-The coordinator sends its heartbeats by its own timer. Every other node sends half an interval after it has received a
-heartbeat of the coordinator. So a node wakes about twice per interval, and an acknowledgement in a heartbeat is only
-half an interval old (decision 0199). If the coordinator is silent, each node falls back to its own timer.
+The coordinator sends by its timer. Every other node sends half an interval after it has received the coordinator's
+heartbeat, or by its timer if none arrives. So a node wakes about twice per interval, and a piggybacked acknowledgement
+is only half an interval old (decision 0199).
 
 The sentinel loads this module, so it uses the standard library only.
 """
@@ -18,7 +18,6 @@ class HeartbeatSchedule:
     def __init__(self, paces: PeerTimings, now: float) -> None:
         self._paces = paces
         self._due_at = {pace.heartbeat_s: now for pace in (paces.base, *paces.by_node.values())}
-        """For each heartbeat interval: when the next heartbeats with this interval are due."""
 
     @property
     def next_at(self) -> float:

@@ -1,6 +1,6 @@
-"""Record which peers this node hears on which networks, and since when a peer has been silent.
+"""Track the heartbeats that arrive from each peer on each network, and detect unreachable peers.
 
-Time in which the sentinel process itself was stalled does not count as silence of the peers (`record_stall`).
+Time in which the sentinel process itself was stalled is not held against the peers (`record_stall`).
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Peer
 
 MISSED_LIMIT = 2
-"""A path counts as lost if it misses this number of heartbeats that another network delivered."""
+"""A path gets the shorter timeout once it has missed this many heartbeats that another network delivered."""
 _SIGNIFICANT_FIELDS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard", "suspended")
-"""Returns the fields of a heartbeat whose change is significant."""
+"""Getter for the heartbeat fields whose change is significant."""
 
 
 @dataclass(slots=True)
@@ -23,21 +23,18 @@ class _PeerHeartbeat:
     heartbeat: Heartbeat
     at: float
     session: int
-    """The session of the peer's sentinel. Each session begins a new count of heartbeats."""
+    """Session id of the peer's sentinel. Heartbeat serial numbers restart in each session."""
     by_network: dict[str, tuple[float, int]] = field(default_factory=dict)
     """For each network: when the peer's last heartbeat arrived there, and its serial number."""
     excused_until: float = 0.0
-    """Silence before this time does not count, because the peer's heartbeats were paused."""
+    """Missing heartbeats are ignored until this time, because they were paused on purpose."""
 
     def silent_s(self, now: float) -> float:
         return now - max(self.at, self.excused_until)
 
 
 class PeerMonitor:
-    """Records when the sentinel of one node heard each peer, and finds silent peers.
-
-    Each peer has its own suspicion time (`core.authority.heartbeat_intervals`).
-    """
+    """Records when each peer's heartbeats arrive, and finds the peers that exceed their suspicion timeout."""
 
     def __init__(self, paces: PeerTimings) -> None:
         self._paces = paces
@@ -45,7 +42,7 @@ class PeerMonitor:
         self._latest_heartbeats: dict[Peer, _PeerHeartbeat] = {}
         self._watched: dict[Peer, float] = {}
         self._due = 0.0
-        """The time before which no monitored peer becomes silent. Once it is in the past, it must be recalculated."""
+        """Cached earliest time at which a monitored peer can time out."""
 
     def set_intervals(self, paces: PeerTimings) -> None:
         """Use the heartbeat intervals and suspicion times of `paces` from now on."""
@@ -53,11 +50,10 @@ class PeerMonitor:
         self._due = 0.0
 
     def _suspicion_s(self, peer: Peer) -> float:
-        """Return the suspicion time between this node and `peer`."""
         return self._paces.of(peer.node).suspicion_s
 
     def record_heartbeat(self, heartbeat: Heartbeat, network: str, session: int, now: float) -> bool:
-        """Record a heartbeat. Return True if the heartbeat contains something new or ends a silence."""
+        """Record a heartbeat. Return True if it changes the peer's state or comes from a peer that had timed out."""
         peer_heartbeat = self._latest_heartbeats.get(heartbeat.sender)
         if peer_heartbeat is None or peer_heartbeat.session != session:
             self._latest_heartbeats[heartbeat.sender] = _PeerHeartbeat(
@@ -74,35 +70,34 @@ class PeerMonitor:
         return was_silent or _SIGNIFICANT_FIELDS(old) != _SIGNIFICANT_FIELDS(heartbeat)
 
     def _forget_previous(self, sender: Peer) -> None:
-        """Keep only the two latest incarnations of a node."""
         incarnations = [peer for peer in self._latest_heartbeats if peer.node == sender.node]
         for peer in incarnations[:-2]:
             del self._latest_heartbeats[peer]
 
     def watch(self, peers: tuple[Peer, ...], now: float) -> None:
-        """Monitor only `peers` from now on. The silence of a new peer is counted from now."""
+        """Monitor only `peers` from now on. The timeout of a new peer starts now."""
         self._watched = {peer: self._watched.get(peer, now) for peer in peers}
         self._due = 0.0
 
     def ignore_silence(self, peer: Peer, until: float) -> None:
-        """Ignore a resting peer's silence until this time. That never delays the suspicion of a monitored peer."""
+        """Ignore missing heartbeats of a paused peer until `until`. This never delays suspecting a monitored peer."""
         if peer in self._latest_heartbeats:
             self._latest_heartbeats[peer].excused_until = until
 
     def record_stall(self, for_s: float, now: float) -> None:
-        """Do not count the time in which this process was stalled as silence of the peers.
+        """Extend the peers' heartbeat timeouts by the `for_s` seconds for which this process was stalled.
 
-        Only the stall itself is left out, because a machine that is short of CPU time stalls the process repeatedly.
+        They are not restarted, because a machine that is short of CPU time stalls the process repeatedly.
         """
         self._watched = {peer: min(now, self._last(peer) + for_s) for peer in self._watched}
         self._due = 0.0
 
     def silent_peers(self, now: float) -> tuple[Peer, ...]:
-        """Return the monitored peers that were heard on no network for the suspicion time (design §4 rule 5)."""
+        """Return the monitored peers whose heartbeats have been missing on all networks for the suspicion timeout."""
         return tuple(peer for peer in self._watched if now - self._last(peer) >= self._suspicion_s(peer))
 
     def deadline(self, now: float) -> float | None:
-        """Return when the caller must check for silent peers again. No monitored peer becomes silent before.
+        """Return the earliest time at which a monitored peer's heartbeats can time out; None if none can.
 
         The result is cached until shortly before that time, because a heartbeat can only postpone it. This is called
         after every datagram: with 64 nodes, recalculating it each time took a third of a coordinator's CPU time.
@@ -123,7 +118,7 @@ class PeerMonitor:
         )
 
     def heard(self, now: float) -> dict[Peer, Heartbeat]:
-        """Return the latest heartbeat of each peer that was heard within its suspicion time, or is resting."""
+        """Return the latest heartbeat of each peer that has not timed out, or whose heartbeats are paused."""
         return {
             peer: one.heartbeat
             for peer, one in self._latest_heartbeats.items()
@@ -133,9 +128,8 @@ class PeerMonitor:
     def alive_networks(self, node: int, now: float) -> tuple[str, ...]:
         """Return the networks that deliver the heartbeats of `node`, the most recent first.
 
-        A network counts if a heartbeat came over it within the suspicion time and it has missed none recently. Another
-        network shows which heartbeats are missing. So a dead network is noticed after two heartbeats, but a lost node
-        only after the suspicion time. Connections can move to another network while they still retry.
+        A network that misses heartbeats which another one delivers times out sooner than the node as a whole. So
+        connections can move to another network while they still retry.
         """
         latest_heartbeats = [
             peer_heartbeat for peer, peer_heartbeat in self._latest_heartbeats.items() if peer.node == node

@@ -1,8 +1,7 @@
 """Derive the states of networks and their interfaces (behaviours 01 §5.3 and §5.4).
 
-Two interfaces reach each other if both nodes report that they hear the other on this network, and if both adapters have
-a link. If the network carries no heartbeats because of its role, or if the nodes have not reported yet, only the links
-count.
+Two interfaces reach each other if both adapters have a link, and each node reports receiving the other's heartbeats on
+this network. If the network carries no heartbeats, or the nodes have not reported yet, only the links are considered.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from quorate.model.cluster.topology import AdapterStatus, InterfaceState, Networ
 
 
 class NetworkInterface(LocalValue):
-    """Describes the connection of one node to one network, and its state."""
+    """The connection of one node to one network, and its state."""
 
     node: int
     address: str
@@ -30,7 +29,7 @@ class NetworkInterface(LocalValue):
 
 
 class NetworkStatus(LocalValue):
-    """Holds the state of a network, and the states of its interfaces, sorted by node."""
+    """The state of a network, and the states of its interfaces, sorted by node."""
 
     network: NetworkSpec
     state: NetworkState
@@ -83,10 +82,7 @@ def _interface(view: ClusterView, node: NodeSpec, network: NetworkSpec) -> Netwo
 
 
 def _has_link(view: ClusterView, interface: NetworkInterface) -> bool:
-    """Return True if the interface's adapter has a link.
-
-    If the node has not reported its adapters in this incarnation, assume that it has one.
-    """
+    """Return True if the interface's adapter has a link, or if the node has not reported its adapters yet."""
     if interface.adapter is not None:
         return interface.adapter.has_link
     status = view.adapters.get(interface.node)
@@ -97,10 +93,7 @@ def _has_link(view: ClusterView, interface: NetworkInterface) -> bool:
 
 
 def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] | None:
-    """Return the nodes that `node` hears on the network, as it reported in its current incarnation.
-
-    Return None if `node` has not reported yet. A node that was admitted after the report counts as heard.
-    """
+    """Return the peers whose heartbeats `node` receives on the network, plus newer members; None if unreported."""
     known = view.paths.get(node)
     member = view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
@@ -112,7 +105,6 @@ def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] 
 
 
 def _reached(view: ClusterView, network: NetworkSpec, up: Mapping[int, NetworkInterface]) -> dict[int, frozenset[int]]:
-    """Return for each node the nodes that it reaches on the network, and that reach it."""
     linked = {node for node, interface in up.items() if _has_link(view, interface)}
     rows = {node: _row(view, network, node) if network.carries_heartbeats else None for node in linked}
     hears = {node: (linked if row is None else linked.intersection(row)) - {node} for node, row in rows.items()}
@@ -122,7 +114,6 @@ def _reached(view: ClusterView, network: NetworkSpec, up: Mapping[int, NetworkIn
 def _interface_states(
     up: Mapping[int, NetworkInterface], reached: Mapping[int, frozenset[int]]
 ) -> dict[int, InterfaceState]:
-    """Return the states of the interfaces whose nodes are up (behaviours 01 §5.4)."""
     if len(up) == 1:
         return {node: "up" if i.adapter is None or i.adapter.has_link else "failed" for node, i in up.items()}
     working = {node for node in up if reached[node]}
@@ -133,7 +124,6 @@ def _interface_states(
 
 
 def _network_state(up: Mapping[int, NetworkInterface], reached: Mapping[int, frozenset[int]]) -> NetworkState:
-    """Return the state of a network, derived from the interfaces whose nodes are up (behaviours 01 §5.4)."""
     if not up:
         return "unavailable"
     if len(up) == 1:

@@ -1,7 +1,7 @@
-"""Find the nodes whose member records are stale, judging by their heartbeats. No proof depends on this module.
+"""Detect from heartbeats which nodes' member records are stale. Safety does not depend on this module.
 
 A member record says *up* until a coordinator has declared the node down. After a power loss of all nodes, or at the
-expulsion limit, that takes a while, and the node's last status still shows its groups as online.
+rate limit for declaring nodes down, that takes a while, and the node's last status still shows its groups as online.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from quorate.core.network.blocked_heartbeats import possibly_down
 from quorate.core.view.cluster_view import ClusterView
 
 SLOW_STOP_S: Final = 2.0
-"""If a node has not stopped its resources this many seconds after its lease expired, its own status says so."""
+"""Seconds after lease expiry from which a node that is still stopping resources reports itself as stuck."""
 
 
 def nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int]:
@@ -50,7 +50,7 @@ def stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> frozen
 
 
 def silent_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
-    """Return the other nodes whose recorded incarnation is up, but sends no heartbeats to `node`."""
+    """Return the other nodes that are recorded as up, but whose heartbeats do not arrive at `node`."""
     heard = {one.peer for one in report.heard if not one.silent}
     return frozenset(other for other, known in view.authority.up().items() if peer_of(known.record) not in heard) - {
         node

@@ -22,19 +22,19 @@ from typing import NamedTuple
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 
 LOSS_WINDOW = 64
-"""Lost heartbeats are counted among this number of recent heartbeats."""
+"""The number of recent heartbeats over which a path's loss rate is measured."""
 SMOOTHING = 8
-"""Each new round-trip time has a weight of one eighth in the moving average, as in RFC 6298."""
+"""Divisor of the moving average of round-trip times: a new sample has a weight of 1/8 (RFC 6298)."""
 MTU_PROBE_EVERY = 8
-"""A large datagram is sent after this number of heartbeats."""
+"""An MTU-sized probe datagram is sent once in this many heartbeats."""
 LARGE_MISSED_LIMIT = 3 * MTU_PROBE_EVERY
-"""If more heartbeats than this arrive without a large datagram, the path counts as one that loses large packets."""
+"""After more heartbeats than this without an MTU probe, a path is reported as dropping large packets."""
 MAX_HISTORY = 40
-"""The maximum number of heartbeats in the history of a lost path (behaviours 05 §1, RouteHistoryLength)."""
+"""The maximum number of heartbeats recorded for diagnosing a lost path (RouteHistoryLength)."""
 
 
 class PathState(NamedTuple):
-    """Describes the state of one path, as the receiving node sees it."""
+    """The state of the heartbeat path from one peer over one network, as the receiving node sees it."""
 
     node: int
     network: str
@@ -48,8 +48,7 @@ class PathState(NamedTuple):
     missing: int
     """The number of recent heartbeats that should have arrived on this path but did not."""
     history: tuple[tuple[int, int], ...] = ()
-    """The last heartbeats of a lost path, each as serial number and milliseconds before the loss; empty for a working
-    path."""
+    """A lost path's last heartbeats, as (serial number, milliseconds before the loss); empty if it works."""
     received: bool = False
     """True if datagrams of the peer arrive here. If the path is lost anyway, our datagrams do not reach the peer."""
     loses_large_packets: bool = False
@@ -57,9 +56,9 @@ class PathState(NamedTuple):
 
 
 def has_path_recovered(before: Iterable[PathState], now: Iterable[PathState]) -> bool:
-    """Return True if a path that was lost works again.
+    """Return True if a heartbeat path that was lost in `before` works in `now`.
 
-    Machines behind the fault may have forgotten where the virtual IPs are, or have learned a previous owner.
+    Machines behind the fault may then have stale ARP entries for the virtual IPs.
     """
     lost = {(path.node, path.network) for path in before if not path.heard}
     return any(path.heard and (path.node, path.network) in lost for path in now)
@@ -116,7 +115,7 @@ class PeerPaths:
         self._networks: dict[int, tuple[str, ...]] = {}
 
     def ignore_silence(self, node: int, until: float) -> None:
-        """Ignore the silence of a resting peer until this time, which is infinite as long as it rests."""
+        """Ignore missing heartbeats of `node` until `until`; infinity while its heartbeats are paused."""
         self._excused_until[node] = until
         (self._resting.add if until == math.inf else self._resting.discard)(node)
 
@@ -124,7 +123,6 @@ class PeerPaths:
         return max(0.0, now - max(heard_at, self._excused_until.get(node, 0.0)))
 
     def _expected(self) -> Iterator[tuple[int, str, _Path]]:
-        """Return the paths on which heartbeats should arrive now."""
         nodes = sorted(self._networks.keys() - self._resting)
         return ((node, network, self._paths[node, network]) for node in nodes for network in self._networks[node])
 
@@ -135,7 +133,7 @@ class PeerPaths:
             self.record_stall(now)
 
     def set_paths(self, peers: dict[int, tuple[str, ...]], now: float) -> None:
-        """Set which paths exist. The silence of a new path is counted from now."""
+        """Set the networks over which each peer is reached. The timeout of a new path starts now."""
         self._networks = peers
         wanted = {(node, network) for node, networks in peers.items() for network in networks}
         self._paths = {key: self._paths.get(key) or _Path(since=now) for key in sorted(wanted)}
@@ -143,8 +141,7 @@ class PeerPaths:
     def heard(self, node: int, network: str, start: int, serial: int, now: float) -> bool:
         """Record a heartbeat. Return True if the path was lost until now.
 
-        `start` is the start time of the sender's sentinel, whose heartbeats are numbered from the beginning after each
-        start.
+        `start` is the start time of the sender's sentinel, whose serial numbers restart with it.
         """
         path = self._paths.get((node, network))
         if path is None:
@@ -174,14 +171,14 @@ class PeerPaths:
             path.received_at = now
 
     def is_any_late(self, now: float) -> bool:
-        """Return True if a path is not lost yet, but has been silent for so long that its routes may have to move."""
+        """Return True if a path is not lost yet, but its heartbeats are so late that routes may have to move."""
         return any(
             not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_timeout_s
             for node, _, path in self._expected()
         )
 
     def carry_large_packets(self, node: int) -> bool:
-        """Return True if no large datagram of `node` is missing, and all working paths carry large packets."""
+        """Return True if no MTU probe from `node` is overdue, and all working paths carry large packets."""
         if any(self._paths[node, network].since_large > MTU_PROBE_EVERY for network in self._networks[node]):
             return False
         return all(path.lost or path.carries_large for path in self._paths.values())
@@ -221,7 +218,7 @@ class PeerPaths:
             path.round_trip_s = round_trip_s if old < 0 else old + (round_trip_s - old) / SMOOTHING
 
     def detect_lost_paths(self, now: float) -> bool:
-        """Find the paths that have been silent for the suspicion time. Return True if a path has just been lost."""
+        """Mark paths without heartbeats for the suspicion timeout as lost. Return True if any is newly lost."""
         found = False
         for node, _, path in self._expected():
             if (
@@ -238,7 +235,7 @@ class PeerPaths:
         return frozenset(key for key, path in self._paths.items() if path.lost)
 
     def record_stall(self, now: float) -> None:
-        """Count the silence of all paths from now, because this process was stalled."""
+        """Restart the heartbeat timeouts of all paths, because this process was stalled."""
         for path in self._paths.values():
             path.since = now
 
@@ -269,8 +266,7 @@ class PeerPaths:
     def _losses(self, node: int, path: _Path, now: float, last_at: float) -> tuple[int, int]:
         """Return how many recent heartbeats should have arrived on a path, and how many of them are missing.
 
-        The serial numbers that arrived on any path show how many heartbeats the peer has sent. If the peer is silent on
-        all paths, the number is calculated from the time.
+        The total comes from the serial numbers on any path or, if none delivers, from the elapsed time.
         """
         heartbeat_s = self._paces.of(node).heartbeat_s
         if not path.serials:

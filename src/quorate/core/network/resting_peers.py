@@ -1,13 +1,12 @@
 """Pause the heartbeats between two nodes while no lease and no vote depends on them (decision 0268).
 
-A peer whose heartbeats are paused is *resting*. It rests as soon as one of its heartbeats has arrived on all networks
-and says that it hears this node. The silence of a resting peer does not count. When the rest ends, this node sends
-heartbeats at the usual interval again. The peer replies to each immediately, so a healthy pair rests again after one
-round trip. A pair with a fault never rests.
+The pause (a *rest*) begins as soon as one of the peer's heartbeats has arrived on all networks and confirms that it
+receives ours. Meanwhile the peer does not time out. When the pause ends, this node sends heartbeats at the usual
+interval again. The peer replies to each immediately, so a healthy pair pauses again after one round trip. A pair with a
+fault never does.
 
-Each node decides alone, and always replies on request. So two nodes need not agree on anything.
-
-The sentinel loads this module, so it uses the standard library only.
+Each node decides alone, and always replies on request. So two nodes need not agree on anything. The sentinel loads this
+module, so it uses the standard library only.
 """
 
 from __future__ import annotations
@@ -22,10 +21,10 @@ class RestingPeers:
     """Tracks the peers whose heartbeats are currently paused. Times are seconds since this node booted."""
 
     def __init__(self, node: int, ignore_silence: Callable[[Peer, float], None]) -> None:
-        """`ignore_silence` is a callback that gets a peer, and the time until which its silence is ignored."""
+        """`ignore_silence` is called with a peer and the time until which its missing heartbeats are ignored."""
         self._node, self._ignore_silence = node, ignore_silence
         self._resting: dict[int, tuple[Peer, float]] = {}
-        """For each resting node: its incarnation, and the end of the rest."""
+        """For each node whose heartbeats are paused: its incarnation, and the end of the pause."""
         self._awaited: dict[int, tuple[Heartbeat, set[str]]] = {}
         """For each node: its newest heartbeat, and the networks on which this one has not arrived yet."""
         self._working: AbstractSet[object] = frozenset()
@@ -34,13 +33,13 @@ class RestingPeers:
         return node in self._resting
 
     def may_rest(self, order: Order, peer: Peer) -> bool:
-        """Return True if a peer may rest. The sentinel can know a newer coordinator than the author of the order."""
+        """Return True if heartbeats with `peer` may pause: the daemon allows it, and neither node is coordinator."""
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
     def record_heartbeat(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
         """Record the arrival of a heartbeat. Return True if it has just shown that all paths to its sender work.
 
-        A new heartbeat ends a rest, so that a network that does not deliver it is noticed.
+        A new heartbeat ends the sender's pause, so that a network that does not deliver it is noticed.
         """
         node = heartbeat.sender.node
         newest, missing = self._awaited.get(node) or (None, set())
@@ -55,29 +54,29 @@ class RestingPeers:
         return was_last and self._node in heartbeat.heard
 
     def rest(self, peer: Peer, until: float) -> None:
-        """Expect no heartbeats from a peer until this node requests them again, which is due at `until`."""
+        """Pause the heartbeats with `peer`. They are due to be requested again at `until`."""
         self._resting[peer.node] = peer, until
         self._ignore_silence(peer, float("inf"))
 
     def wake(self, node: int, now: float) -> None:
-        """Count the silence of a resting node from now. The caller must send heartbeats to it."""
+        """End the heartbeat pause with `node` and restart its timeout. The caller must send heartbeats to it."""
         if (found := self._resting.pop(node, None)) is not None:
             self._ignore_silence(found[0], now)
 
     def wake_if_due(self, node: int, now: float) -> None:
-        """Wake a node whose rest is over."""
+        """Resume the heartbeats with `node` if its pause has ended."""
         if node in self._resting and self._resting[node][1] <= now:
             self.wake(node, now)
 
     def apply_order(self, order: Order, now: float) -> bool:
-        """Wake the peers that the order no longer allows to rest. Return True if there are any."""
+        """Resume heartbeats with peers that the daemon's new order does not let pause. Return True if there are any."""
         needed = [node for node, (peer, _) in self._resting.items() if not self.may_rest(order, peer)]
         for node in needed:
             self.wake(node, now)
         return bool(needed)
 
     def wake_on_fault(self, working: AbstractSet[object]) -> None:
-        """End all rests if something has stopped working, because one fault often affects several paths."""
+        """End all heartbeat pauses if anything has left the set `working`: one fault often affects several paths."""
         previous, self._working = self._working, working
         if not previous <= working:
             self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}

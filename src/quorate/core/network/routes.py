@@ -22,7 +22,7 @@ class RouteSelector:
 
     def __init__(self) -> None:
         self.metrics: Mapping[str, int] = {}
-        """The metric of each network. The lowest metric is used first, and a network without a metric counts as 0."""
+        """The routing metric of each network. The lowest is preferred, and the default is 0."""
         self.chosen: dict[int, str] = {}
         """For each peer: the network over which the route to it goes now."""
         self._better_since: dict[int, tuple[str, float]] = {}
@@ -52,7 +52,6 @@ class RouteSelector:
         self._better_since.pop(node, None)
 
     def _is_better(self, node: int, best: str, current: str | None, now: float) -> bool:
-        """Return True if `best` has been better than the current network for some time."""
         if best == current:
             self._better_since.pop(node, None)
             return False

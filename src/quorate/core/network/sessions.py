@@ -1,21 +1,21 @@
-"""Decide which datagrams of a peer are new, and which of them prove that the peer is alive (design §4).
+"""Protect heartbeats against replay, and detect two machines that claim to be one node (design §4).
 
-A sentinel draws a random session number when it starts. A datagram names the session of its sender and the session for
-which it is meant. A datagram from node A to node B also contains an *echo*: the send time of the newest heartbeat that
-A has received from B, and for how long A has held it. All times are compared on the receiver's own clock. Two clocks
-are never compared, because they drift apart, and a paused guest's clock stays behind permanently.
+A sentinel draws a random session number when it starts. A datagram names the session of its sender and that of its
+receiver. A datagram from node A to node B also contains an *echo*: the send time of the newest heartbeat that A has
+received from B, and for how long A has held it. All times are compared on the receiver's clock, because clocks drift
+apart, and a paused guest's clock stays behind permanently.
 
-- *Does the datagram come from a live peer?* Only if the echo left this node at most the suspicion time ago, not
-  counting the time for which the peer held it. So a replayed or delayed datagram proves nothing.
-- *Which session of the peer counts?* Another session replaces the current one only with an echo that is newer than all
-  echoes of the current session, and was sent within the last suspicion time. A replaced session can prove itself again
-  in the same way. So a clone of a machine cannot lock out the original.
-- *What if the other session belongs to another boot?* A machine that boots is silent for some time. So a session of
-  another boot is refused until the current session has been silent for the suspicion time.
-- *What if two sessions are alive at the same time?* Then two machines claim to be the same node. The one whose
-  incarnation is in the store counts for as long as it is alive.
+- A datagram shows that the peer is alive only if the echo left this node within the suspicion timeout, excluding the
+  time for which the peer held it. So a replayed or delayed datagram proves nothing.
+- Another session replaces a peer's current one only with an echo that is newer than all echoes of the current session,
+  and was sent within the suspicion timeout. A replaced session can return in the same way. So a clone of a machine
+  cannot lock out the original.
+- A session of another boot is rejected until the current session has sent nothing for the suspicion timeout, because a
+  reboot takes time.
+- If two sessions are alive at once, two machines claim to be the same node. The one whose incarnation is in etcd is
+  accepted for as long as it is alive.
 
-The sender's address decides nothing, because nodes get new addresses.
+The sender's address is ignored, because nodes get new addresses.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 CLAIM_KEPT_S: Final = 5.0
-"""Two machines count as claiming one node until one of them has been silent for this time (seconds)."""
+"""Two machines that claim one node are reported as duplicates until one has sent nothing for this long."""
 
 
 class Envelope(NamedTuple):
-    """The header that every datagram carries besides its message, as protection against replay."""
+    """The replay-protection header of every heartbeat or acknowledgement datagram."""
 
     session: int
-    """The number of the sender's own session."""
+    """The sender's session number, drawn at random when its sentinel starts."""
     to_session: int
     """The receiver's session for which the datagram is meant; 0 if the sender knows none."""
     counter: int
@@ -42,15 +42,13 @@ class Envelope(NamedTuple):
     echo_held_us: int = 0
     """For how long the sender had held the echoed heartbeat when this datagram left."""
     echo_here: bool = False
-    """True if the echoed heartbeat came over the same network as this datagram, so that the round trip can be
-    measured."""
+    """True if the echoed heartbeat came over this datagram's network, so that the round trip can be measured."""
     reply: int = 0
-    """0 for an original datagram, 1 for a reply, 2 for a reply to a reply, which is never replied to. On a path that
-    is slower than the suspicion time, no reply proves anything, so without this limit two nodes would reply forever."""
+    """Reply depth: 0 for an original, at most 2. The limit stops endless replies on a very slow path."""
 
 
 class SenderIdentity(NamedTuple):
-    """Names the incarnation and the boot of the machine that sent a heartbeat."""
+    """The incarnation and the boot id of the machine that sent a heartbeat."""
 
     incarnation: str
     boot_id: str
@@ -60,20 +58,18 @@ UNKNOWN_SENDER: Final = SenderIdentity("", "")
 
 
 class Receipt(NamedTuple):
-    """What a datagram proves, and whether this node must reply to it."""
+    """Result of validating a heartbeat datagram: whether it shows the peer alive, and needs a reply."""
 
     proves_peer_alive: bool
-    """True if the datagram is new, meant for this session, and has a fresh echo."""
+    """True if the datagram is new, addressed to this session, and echoes a recent heartbeat of this node."""
     needs_reply: bool
-    """True if this node must send a heartbeat back immediately, so that the sender's session can prove itself."""
+    """True if this node must send a heartbeat back immediately, to complete the sender's session handshake."""
     refused: bool = False
-    """True if another machine counts as the sender's node. The reply tells the sender that it is refused."""
+    """True if the sender is rejected as a duplicate of another machine. The reply tells it so."""
 
 
 @dataclass(slots=True)
 class _Session:
-    """Remembers one session of a peer, and when it proved to be alive."""
-
     sender_identity: SenderIdentity = UNKNOWN_SENDER
     first_proved_at: float = 0.0
     proved_at: float = 0.0
@@ -81,11 +77,10 @@ class _Session:
     """When this node sent the newest heartbeat that the peer's session has echoed."""
     replaced: bool = False
     refused: bool = False
-    """True if the session is alive, but another session counts as the peer."""
+    """True if the session is alive, but rejected as a duplicate of the peer's current session."""
     counters: dict[str, int] = field(default_factory=dict)
     received: dict[str, tuple[float, float]] = field(default_factory=dict)
-    """For each network: when the session's newest heartbeat was sent, by the peer's clock, and when it arrived, by
-    ours."""
+    """For each network: the newest heartbeat's send time (peer's clock) and arrival time (local clock)."""
 
 
 @dataclass(slots=True)
@@ -97,14 +92,11 @@ class _Peer:
 
 
 class PeerSessions:
-    """Decides for one sentinel which session of each peer counts.
-
-    All times are seconds on the sentinel's own boot-time clock.
-    """
+    """Tracks each peer's current heartbeat session, rejecting replays and duplicates. Times are since boot."""
 
     def __init__(self, own: int) -> None:
         self.own = own
-        """This sentinel's own session number; never 0."""
+        """This sentinel's session number; never 0."""
         self.recorded: Mapping[int, str] = {}
         """For each node that is up: the incarnation that the store records."""
         self._peers: dict[int, _Peer] = {}
@@ -114,18 +106,18 @@ class PeerSessions:
     # ---------------------------------------------------------------- queries
 
     def current(self, node: int) -> int:
-        """Return the session of `node` that counts; 0 if no session of this node has proved to be alive yet."""
+        """Return the accepted session number of `node`; 0 if no handshake with it has completed yet."""
         peer = self._peers.get(node)
         return peer.current if peer is not None else 0
 
     def duplicate_nodes(self, now: float) -> tuple[int, ...]:
-        """Return the nodes that two machines claim to be."""
+        """Return the nodes whose identity is used by two machines at once."""
         return tuple(sorted(node for node, peer in self._peers.items() if _is_claimed_twice(peer, now)))
 
     # ---------------------------------------------------------------- sending
 
     def envelope_for(self, node: int, network: str, now: float) -> Envelope:
-        """Return the envelope for a datagram to the current session of `node`."""
+        """Return the replay-protection header for a datagram to the current session of `node`."""
         peer = self._peers.get(node)
         session = peer.sessions.get(peer.current) if peer is not None else None
         self.sent += 1
@@ -139,7 +131,7 @@ class PeerSessions:
         return Envelope(self.own, peer.current, self.sent, sent_at, round((now - came_at) * 1e6), here)
 
     def reply_envelope(self, envelope: Envelope, sent_at: float) -> Envelope:
-        """Return the envelope for a reply to a heartbeat that has just arrived and was sent at `sent_at`."""
+        """Return the replay-protection header for the reply to a heartbeat that was sent at `sent_at`."""
         self.sent += 1
         return Envelope(self.own, envelope.session, self.sent, sent_at, 0, echo_here=True, reply=envelope.reply + 1)
 
@@ -155,7 +147,7 @@ class PeerSessions:
         now: float,
         suspicion_s: float,
     ) -> Receipt:
-        """Decide what a heartbeat of `node` proves. `suspicion_s` is the suspicion time between the two nodes."""
+        """Validate a heartbeat from `node` against replay. `suspicion_s` is the maximum age of a valid one."""
         peer = self._peers.setdefault(node, _Peer())
         if envelope.session == peer.current:
             session = peer.sessions[peer.current]
@@ -169,10 +161,9 @@ class PeerSessions:
         return self._from_another(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
 
     def accept_acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
-        """Return True if an acknowledgement of `node` is new, and comes from the session that counts.
+        """Return True if an acknowledgement from `node` is no replay, and comes from its accepted session.
 
-        The age of an acknowledgement does not matter, because it renews a lease from the time at which its heartbeat
-        was sent.
+        Its age does not matter, because it renews a lease from the time at which its heartbeat was sent.
         """
         peer = self._peers.get(node)
         session = peer.sessions.get(envelope.session) if peer is not None else None
@@ -193,7 +184,6 @@ class PeerSessions:
 
     @staticmethod
     def _is_fresh(envelope: Envelope, now: float, suspicion_s: float) -> bool:
-        """Return True if the heartbeat left its sender at most about `suspicion_s` seconds ago."""
         return _is_echo(envelope, now) and now - envelope.echo_sent_at - envelope.echo_held_us / 1e6 <= suspicion_s
 
     @staticmethod
@@ -213,7 +203,6 @@ class PeerSessions:
         now: float,
         suspicion_s: float,
     ) -> Receipt:
-        """Decide what a heartbeat proves that comes from a session other than the peer's current one."""
         current = peer.sessions.get(peer.current)
         current_is_alive = current is not None and now - current.proved_at <= self._required_silence_s(
             peer, envelope, now, suspicion_s
@@ -270,26 +259,21 @@ class PeerSessions:
         return Receipt(proves_peer_alive=envelope.to_session == self.own, needs_reply=envelope.reply < 2)
 
     def _is_new_of_refused(self, peer: _Peer, envelope: Envelope, network: str) -> bool:
-        """Return True if a datagram is new and comes from a refused session."""
         session = peer.sessions.get(envelope.session)
         return session is not None and session.refused and self._is_new(envelope, session, network)
 
     @staticmethod
     def _required_silence_s(peer: _Peer, envelope: Envelope, now: float, suspicion_s: float) -> float:
-        """Return how many seconds the current session must be silent before the sender's session may replace it.
+        """Return for how long the current session must send nothing before the sender's session may replace it.
 
-        If two machines claim the node, the refused one waits longer, because the sentinel of the other may only be
-        restarting.
+        A machine rejected as a duplicate waits longer, because the sentinel of the other may only be restarting.
         """
         session = peer.sessions.get(envelope.session)
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
         return max(suspicion_s, CLAIM_KEPT_S) if waits else suspicion_s
 
     def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
-        """Return True if `other` must replace the `current` session while both are alive.
-
-        The session whose incarnation is in the store wins.
-        """
+        """Return True if `other` must replace the live `current` session, because etcd has its incarnation."""
         recorded = self.recorded.get(node)
         return (
             recorded is not None
@@ -298,7 +282,6 @@ class PeerSessions:
 
 
 def _is_echo(envelope: Envelope, now: float) -> bool:
-    """Return True if the datagram echoes a heartbeat that this node can have sent, because it was sent before `now`."""
     return 0.0 < envelope.echo_sent_at <= now
 
 

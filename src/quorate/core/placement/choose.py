@@ -23,7 +23,7 @@ class Candidate(LocalValue):
 
 
 class Placement(LocalValue):
-    """Holds the candidates, the best first, and why each of the other nodes cannot own the group."""
+    """Result of ranking nodes for a group: the candidates, best first, and why the other nodes are excluded."""
 
     candidates: tuple[Candidate, ...]
     against: tuple[Reason, ...]
@@ -62,7 +62,10 @@ def choose_node(
     without: frozenset[int] = frozenset(),
     runs: bool | None = None,
 ) -> tuple[Candidate | None, tuple[Reason, ...]]:
-    """Return the best node for a group, and why other nodes cannot own it. For `runs` see `filters.requirements_of`."""
+    """Return the best node for a group (None if there is none), and the reasons that exclude other nodes.
+
+    `runs` says whether the group will run there; by default its desired state decides.
+    """
     able, against, applied, order = _ordered(state, group, mode, owner, without, runs=runs, room=True)
     best = Candidate(able[order[0]], _why(applied, able, order, 0)) if order else None
     return best, tuple(against)
@@ -78,10 +81,7 @@ def _ordered(
     runs: bool | None,
     room: bool,
 ) -> tuple[list[int], list[Reason], list[RankingRule], list[int]]:
-    """Return the possible nodes, the reasons against the other nodes, the rules that sort the nodes, and the order.
-
-    The order is a list of indexes of the possible nodes, the best first.
-    """
+    """Return the eligible nodes, the exclusion reasons, the ranking rules, and the nodes' indexes, best first."""
     placement_state = state if isinstance(state, PlacementState) else PlacementState(state)
     able, against = eligible_nodes(
         placement_state, group, requirements_of(placement_state, group, runs=runs, room=room), without
@@ -93,11 +93,7 @@ def _ordered(
 
 
 def _why(applied: list[RankingRule], able: list[int], order: list[int], rank: int) -> Reason:
-    """Return the rule that decides the rank of a candidate.
-
-    By the returned rule, the best candidate is better than the second, and every other candidate is worse than the
-    best.
-    """
+    """Return the rule by which the best candidate beats the second, or by which another loses to the best."""
     at = order[rank]
     node = able[at]
     if len(order) == 1:
@@ -114,7 +110,7 @@ def _why(applied: list[RankingRule], able: list[int], order: list[int], rank: in
 def placement_violation(
     state: ClusterView | PlacementState, group: GroupSpec, node: int, *, runs: bool | None = None
 ) -> Reason | None:
-    """Return why `node` cannot own the group now; None if it can. For `runs` see `filters.requirements_of`."""
+    """Return the reason that forbids `node` to own the group now, or None. `runs` is as in `choose_node`."""
     view, wall_s = (state.view, state.wall_s) if isinstance(state, PlacementState) else (state, 0.0)
     found = node_obstacle(view, node, wall_s)
     if found is not None:

@@ -30,9 +30,9 @@ from quorate.model.resources.clones import instance_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online
 
 INSTANCE_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
-"""Reasons against a node on which a clone instance that the group needs does not work."""
+"""Reason codes that exclude a node because a clone instance that the group needs is not healthy there."""
 OTHER_GROUP_CODES: Final = INSTANCE_CODES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
-"""Reasons against a node that clear when other groups move, without any change of the group or the node."""
+"""Reason codes that exclude a node because of other groups, and so can clear when those move."""
 CONSTRAINT_CODES: Final = OTHER_GROUP_CODES | {
     "not_possible_owner",
     "label_missing",
@@ -43,7 +43,7 @@ CONSTRAINT_CODES: Final = OTHER_GROUP_CODES | {
     "no_replica",
     "no_replica_to_read",
 }
-"""Reasons that forbid a node to own one group, although the node can take other groups."""
+"""Reason codes that exclude a node for one group, although the node can take other groups."""
 
 
 def allowed_nodes(members: dict[str, ResourceSpec]) -> frozenset[int] | None:
@@ -71,7 +71,7 @@ def enforces_anti_affinity(placement_state: PlacementState, group: GroupSpec) ->
 
 
 def anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason against the node if a group with a common anti-affinity class is at its location, or None."""
+    """Return a reason if a group with a shared anti-affinity class is on the node or in its domain; else None."""
     names, level = group.anti_affinity_class_names, group.separation_level
     if not names or not placement_state.count_at_location(group, node, level, ANTI_AFFINITY, names):
         return None
@@ -82,7 +82,7 @@ def anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, no
 
 
 def enforced_anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason against the node if another group at its location enforces a common anti-affinity class."""
+    """Return a reason if another group on the node or in its domain enforces anti-affinity with `group`, or None."""
     names = group.anti_affinity_class_names
     for level, kind in ENFORCED_ANTI_AFFINITY.items():
         if placement_state.count_at_location(group, node, level, kind, names):
@@ -106,10 +106,7 @@ def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> li
 
 
 def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes that host groups with an affinity class of `group`.
-
-    Nodes that all groups are leaving are left out.
-    """
+    """Return the nodes, except those being evacuated, that host groups in an affinity class of `group`."""
     names = group.affinity_class_names
     if not names:
         return frozenset()
@@ -125,16 +122,13 @@ def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozens
 
 
 def _is_emptied(placement_state: PlacementState, node: int) -> bool:
-    """Return True if all groups are moving away from `node`.
-
-    Affinity does not attract groups to such a node, so that one of them can move away first.
-    """
+    """Return True if `node` is being evacuated. Affinity ignores such a node, so that one group can go first."""
     found = placement_state.barred.get(node)
     return found is not None and found.code in EVACUATION_CODES
 
 
 def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason that names the capacity of which the node has too little for the group; None if it has enough."""
+    """Return a reason that names a kind of capacity that the node lacks for the group; None if it has enough."""
     for name, left in missing_capacity(placement_state, group, node).items():
         detail = (
             f"{group.demand[name]} needed, {max(left, 0)} of {placement_state.spec(node).capacity.get(name, 0)} free"
@@ -144,7 +138,7 @@ def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: 
 
 
 def missing_capacity(placement_state: PlacementState, group: GroupSpec, node: int) -> dict[str, int]:
-    """Return every kind of capacity of which the node has too little for the group, with the amount that is left."""
+    """Return the remaining amount of each kind of capacity that is insufficient for the group on `node`."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
     found: dict[str, int] = {}
@@ -200,9 +194,9 @@ class Requirements(LocalValue):
 def requirements_of(
     placement_state: PlacementState, group: GroupSpec, *, runs: bool | None, room: bool
 ) -> Requirements:
-    """Return what the group requires of its node.
+    """Return the group's hard placement constraints.
 
-    `runs` says whether the group will run on the node; if None, the group's intent decides. A group that does not run
+    `runs` says whether the group will run on the node; if None, its desired state decides. A group that does not run
     needs an owner, but capacity and affinity rules do not apply. If `room` is False, capacity is ignored.
     """
     runs = wants_online(placement_state.view.intent(group.id)) if runs is None else runs
@@ -226,7 +220,7 @@ def requirements_of(
 def violated_constraint(
     placement_state: PlacementState, group: GroupSpec, node: int, requirements: Requirements
 ) -> Reason | None:
-    """Return the first constraint by which an available node cannot own this group; None if it can."""
+    """Return the first hard constraint that forbids an available `node` to own the group; None if none does."""
     if requirements.allowed is not None and node not in requirements.allowed:
         return possible_owner_violation(placement_state, group, node) or Reason(code="copy_stays", node=node)
     if requirements.labels and (found := missing_label(placement_state.view, requirements.labels, node)) is not None:
@@ -255,7 +249,7 @@ def violated_constraint(
 def eligible_nodes(
     placement_state: PlacementState, group: GroupSpec, requirements: Requirements, without: frozenset[int] = frozenset()
 ) -> tuple[list[int], list[Reason]]:
-    """Return the nodes that may own the group now, sorted by number, and the reasons against the other nodes."""
+    """Return the nodes that may own the group now, sorted, and the reasons that exclude the other nodes."""
     against = list(placement_state.barred.values())
     if requirements.is_unconstrained and not without:
         return list(placement_state.available), against

@@ -25,9 +25,9 @@ class Preemption(LocalValue):
 
 
 def plan_preemption(placement_state: PlacementState, group: GroupSpec) -> Preemption | None:
-    """Return the node on which groups can be preempted for `group`; None if there is none.
+    """Choose a node and the lower-priority groups to stop there, so that `group` fits; None if impossible.
 
-    If a preemption is already in progress on a node, no further group goes on hold.
+    If a preemption in progress already frees enough on a node, no further group is stopped.
     """
     if not may_preempt(placement_state, group):
         return None
@@ -47,7 +47,7 @@ def may_preempt(placement_state: PlacementState, group: GroupSpec) -> bool:
 
 
 def groups_to_preempt(placement_state: PlacementState, group: GroupSpec, node: int) -> tuple[str, ...] | None:
-    """Return the groups on `node` that must go on hold so that `group` fits; None if that would not be enough."""
+    """Return the groups on `node` that must be stopped so that `group` fits; None if that would not be enough."""
     view = placement_state.view
     never = view.cluster_spec.minimum_never_preempt_priority
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity

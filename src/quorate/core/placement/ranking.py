@@ -27,10 +27,7 @@ _ReasonMaker = Callable[[int, int], Reason]
 
 
 class RankingRule(LocalValue):
-    """One ranking rule: a score for each node, and a function that gives the reason for a score.
-
-    `numbers` has the same order as the nodes.
-    """
+    """One node-ranking rule: a score for each node (lower is better), and a function that explains a score."""
 
     numbers: list[int]
     make_reason: _ReasonMaker
@@ -104,7 +101,7 @@ def ranking_rules(
 
 
 def _far_apart(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> Iterator[RankingRule]:
-    """Return the rules that keep groups of the same class in different sites if possible, else in different racks."""
+    """Yield the rules that put groups of one class in different sites if possible, else in different racks."""
     for kind, names in ((ANTI_AFFINITY, group.anti_affinity_class_names), (SPREAD, group.spread_class_names)):
         for domain, places in placement_state.fault_domains.items() if names else ():
             near = placement_state.count_by_location(group, kind, names, places)
@@ -144,7 +141,6 @@ def _stalled(resource: str, node: int, number: int) -> Reason:
 
 
 def _checks(placement_state: PlacementState, group: GroupSpec, best: int, node: int, number: int) -> Reason:
-    """Return what speaks for a node with the best rank, or else against the node."""
     view = placement_state.view
     passed = [
         one for one in group.needs_checks if (known := check_report(view, one, node)) and known.record.state == "passed"

@@ -8,17 +8,16 @@ from quorate.model.resources.workload import GroupSpec, Reason
 
 
 def reads_replicas(view: ClusterView, group: GroupSpec) -> bool:
-    """Return True if the placement of a group depends on the replicas of another one.
+    """Return True if the group must run where it can read from another group's replicas (`reads_from`).
 
-    A group with replicas of its own does not follow those of others. Otherwise it could read from itself, and would
-    move forever.
+    A group that has replicas itself is exempt. Otherwise it could read from itself, and would move forever.
     """
     own = view.resources_of.get(group.id, {}).values()
     return bool(group.reads_from) and not any(spec.is_replicated for spec in own)
 
 
 def reader_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
-    """Return why the clients of a group cannot read on this node; None if they can."""
+    """Return a reason if `node` has no usable replica of the group named in `reads_from`; otherwise None."""
     if has_primary(view, group, node):
         return None
     source = view.find(view.groups, group.reads_from)
@@ -32,7 +31,7 @@ def reader_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | 
 
 
 def has_primary(view: ClusterView, group: GroupSpec, node: int) -> bool:
-    """Return True if the node has the primary from whose replicas the clients of the group read."""
+    """Return True if `node` has the primary of the group from which `group` reads (`reads_from`)."""
     source = view.find(view.groups, group.reads_from)
     assignment = view.assignments.get(source.id) if source is not None else None
     if assignment is None or assignment.record.owner != node:

@@ -48,9 +48,9 @@ def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
 
 
 def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if the node should have a replica, or if acknowledged changes may be only there.
+    """Return True if the node should have a replica of the resource, or may hold acknowledged changes.
 
-    Until the cluster knows the data, they may be on any possible owner.
+    Before the resource's data is initialized, any possible owner may hold some.
     """
     known = view.replication.get(spec.id)
     may_have_data = node in possible_nodes(view, spec) if known is None else known.record.relies_on(node)
@@ -78,7 +78,7 @@ def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 
 
 def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if the replica of a node makes no progress, or has a problem and is not relied on."""
+    """Return True if a node's replica makes no progress, or reports a fault and is not a synchronous replica."""
     known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
     if known is None or status is None:
         return False
@@ -86,7 +86,7 @@ def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 
 
 def healthy_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
-    """Return the nodes that are up with a complete replica that is not stalled, or about to restart or be rebuilt."""
+    """Return the live nodes whose replica is in sync, not stalled, and not about to restart or be rebuilt."""
     known, assignment = view.replication.get(spec.id), view.assignments.get(spec.group)
     if known is None or assignment is None:
         return frozenset()
@@ -111,7 +111,7 @@ def is_primary_running(view: ClusterView, spec: ResourceSpec) -> bool:
 
 
 def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
-    """Return why the replica of a group on this node cannot become primary; None if it can, or if there are no data."""
+    """Return the reason that blocks promoting the group's replica on `node`; None if nothing does."""
     assignment = view.assignments.get(group)
     if assignment is None or assignment.record.owner == node:
         return None
@@ -122,10 +122,9 @@ def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
 
 
 def _obstacle(view: ClusterView, spec: ResourceSpec, current: Assignment, node: int) -> Reason | None:
-    """Return why a node cannot take over from the owner, without the names of the node and the resource."""
     known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
     is_barred = node in durability_policy_of(view, spec).never_primary
-    if known is None:  # existing data must first be copied from their node
+    if known is None:  # existing data must first be copied from its node
         return Reason(code="never_primary") if is_barred and not (status and status.record.has_data) else None
     if is_barred and not (current.phase == "choose" and known.record.relies_on(node)):
         return Reason(code="never_primary")
@@ -139,7 +138,7 @@ def _obstacle(view: ClusterView, spec: ResourceSpec, current: Assignment, node: 
 def _is_behind(
     view: ClusterView, spec: ResourceSpec, current: Assignment, record: ReplicationRecord, node: int
 ) -> bool:
-    """Return True if a complete replica must catch up with the owner before the group can move to it."""
+    """Return True if an initialized replica must catch up with the primary before the group can move to it."""
     latest, is_asynchronous = record.durability[-1:], node in durability_policy_of(view, spec).asynchronous
     if current.phase != "run" or not view.owner_is_up(current) or not latest or latest[0].primary != current.owner:
         return False

@@ -18,18 +18,15 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
 
 EVACUATION_CODES: Final = frozenset({"node_down", "node_stopping", "node_draining", "node_evicted_soon"})
-"""The reasons for barring a node that also move all its groups away."""
+"""Reason codes that not only exclude a node from placement, but also move all its groups away."""
 _NOWHERE = NodeSpec(node=0, name="")
 
 
 class PlacementState:
-    """Holds what placement needs to know of the cluster for all groups of one batch of decisions."""
+    """Cluster state for placement: available nodes and loads, updated as a batch of decisions is made."""
 
     def __init__(self, view: ClusterView, wall_s: float = 0.0) -> None:
-        """Create the state from a view of the cluster.
-
-        `wall_s` decides which maintenances have expired. If it is 0.0, every recorded maintenance counts.
-        """
+        """Create the placement state. Maintenance that expired before `wall_s` is ignored; none if it is 0.0."""
         self.view = view
         self.wall_s = wall_s
         self.occupancy = Occupancy(view.occupancy)
@@ -71,7 +68,7 @@ class PlacementState:
 
     @cached_property
     def fault_domains(self) -> dict[FaultDomainKind, dict[int, tuple[str, ...]]]:
-        """The site, rack and chassis of every node. Kinds that do not divide the nodes any further are left out."""
+        """The site, rack and chassis of every node, omitting levels that do not subdivide the nodes further."""
         found: dict[FaultDomainKind, dict[int, tuple[str, ...]]] = {}
         paths = {
             node: (self.sites.get(node, ""), *(name.casefold() for name in known.record.fault_domain))
@@ -88,7 +85,7 @@ class PlacementState:
     def count_by_location(
         self, group: GroupSpec, kind: str, names: tuple[str, ...], places: Mapping[int, object]
     ) -> Counter[object]:
-        """Return how many other groups with one of the classes in `names` count at each location."""
+        """Return, for each location in `places`, how many other groups there are in one of the classes `names`."""
         own, found = self.occupancy.allocation(group.id), Counter[object]()
         for name in names:
             entry = (kind, name.casefold())
@@ -100,7 +97,7 @@ class PlacementState:
     def count_at_location(
         self, group: GroupSpec, node: int, level: SeparationLevel, kind: str, names: tuple[str, ...]
     ) -> int:
-        """Return how many other groups with one of the classes in `names` count at the location of `node`."""
+        """Return how many other groups in one of the classes `names` share the node, fault domain or site of `node`."""
         own = self.occupancy.allocation(group.id)
         count = 0
         for other, load in self._in_place_of(node, level):
@@ -110,7 +107,6 @@ class PlacementState:
         return count
 
     def _in_place_of(self, node: int, level: SeparationLevel) -> Iterable[tuple[int, NodeLoad]]:
-        """Return the nodes at the same location as `node`, with their loads."""
         if level == "node":
             return ((node, self.occupancy.load(node)),)
         place = self.location_of(node, level)
@@ -118,7 +114,6 @@ class PlacementState:
 
     @cached_property
     def _leaving(self) -> Counter[int]:
-        """For each node: how many groups are stopping there in order to leave the node."""
         known = self.view.assignments.values()
         return Counter(entry.record.owner for entry in known if entry.record.is_moving)
 
@@ -148,7 +143,7 @@ class PlacementState:
         return Counter(entry.record.owner for entry in self.view.assignments.values())
 
     def apply_assignment(self, group: GroupSpec, made: Assignment) -> None:
-        """Count the group, or its instance, as it will be after the assignment `made` has taken effect."""
+        """Update the node loads as if the group's new assignment `made` had taken effect."""
         view = self.view
         if "owned" in self.__dict__:
             previous = view.assignments.get(made.group)
@@ -167,7 +162,7 @@ class PlacementState:
 
 
 def node_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
-    """Return why `node` takes no groups at all now; None if it takes groups."""
+    """Return the reason why `node` takes no groups at all, such as being down or paused; None if it takes some."""
     known = view.authority.members.get(node)
     if known is None or known.record.state != "up":
         return Reason(code="node_down", node=node)

@@ -1,1 +1,1 @@
-"""Decide about the keys and locks that the programs of a group share."""
+"""Rules for the key-value data and locks that the users' programs in a group share."""

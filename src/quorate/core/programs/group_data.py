@@ -1,4 +1,4 @@
-"""Validate a program's write of a group key or a node attribute, and return the group's new data."""
+"""Validate and apply writes to a group's shared key-value data and node attributes, made by users' programs."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MAX_NAME_LENGTH: Final = 200
 
 
 def name_problem(name: str) -> Problem | None:
-    """Return the problem with the name of a key or lock, or None."""
+    """Return an error if the name of a group's shared key or lock is invalid, otherwise None."""
     if len(name) <= MAX_NAME_LENGTH and _NAME.fullmatch(name):
         return None
     return error("group_key_name", where="name", name=quoted(name), most=MAX_NAME_LENGTH)
@@ -34,7 +34,7 @@ def name_problem(name: str) -> Problem | None:
 def write_key(
     data: GroupData, name: str, value: bytes | None, *, condition: str = "", request: str
 ) -> GroupData | Problem:
-    """Return the group's data after a key was written, or the reason why the write is rejected.
+    """Return a group's shared key-value data with one key written, or a `Problem` if the write is rejected.
 
     A value of None deletes the key. `condition` is the version that the key must have (compare-and-swap), or `0` if it
     must not exist. `request` is an idempotency key: a repeated write changes nothing.
@@ -68,10 +68,10 @@ def write_attribute(
     incarnations: Collection[str],
     request: str,
 ) -> GroupData | Problem:
-    """Return the group's data after a node attribute was set, or deleted if `value` is None.
+    """Return a group's shared data with a node attribute set, or a `Problem` if a size limit is exceeded.
 
-    `incarnation` is the node's incarnation if the attribute expires with it, and otherwise empty. Attributes whose
-    incarnation is not in `incarnations` are deleted.
+    A value of None deletes the attribute. For a transient attribute, `incarnation` is the node's current incarnation;
+    otherwise it is empty. Transient attributes whose incarnation is not in `incarnations` are deleted.
     """
     if request in data.writes:
         return data

@@ -12,13 +12,13 @@ MAX_LOCKS = 100
 
 
 class ProgramLocks:
-    """The locks of all resources on this node, by resource host."""
+    """The named locks that the resources on this node hold, indexed by resource host process."""
 
     def __init__(self) -> None:
         self._held: dict[str, dict[str, set[str]]] = {}
 
     def restore(self, host: str, locks: Mapping[str, Iterable[str]]) -> None:
-        """Record the locks of all resources of a host. The host reports them at the beginning of a connection."""
+        """Replace the recorded locks of a resource host process with those that it reports when it connects."""
         self._held[host] = {resource: set(names) for resource, names in locks.items()}
 
     def acquire(self, host: str, resource: str, name: str, group: Iterable[str]) -> str:
@@ -35,7 +35,7 @@ class ProgramLocks:
         return resource
 
     def is_full(self, host: str, resource: str, name: str) -> bool:
-        """Return True if a resource already holds the maximum number of other locks."""
+        """Return True if acquiring the lock `name` would exceed the resource's lock limit."""
         return len(self._held.get(host, {}).get(resource, set()) - {name}) >= MAX_LOCKS
 
     def release(self, host: str, resource: str, name: str = "") -> None:

@@ -30,52 +30,46 @@ RECORD_OLDER: Final = "the record of the light witness is older than the one tha
 
 
 class WitnessInputs(LocalValue):
-    """What one node knows at one moment about itself, the other voter and the record of the light witness."""
+    """One node's view of its etcd member, the other voter, and the tie-breaker record on the light witness."""
 
     node: int
     record: LightRecord | None
     """The record of the light witness as this node last read it; None if there is no record."""
     seen: int
-    """The highest generation of the record that this node has ever seen. A lower one means that it was rolled back."""
+    """The highest generation of the witness record that this node has read. A lower one means a rollback."""
     reached: bool
     """True if the light witness responded to this node's last request."""
     leads: bool
     """True if the store responds, because this node's etcd member has a leader."""
     silent_s: float
-    """For how many seconds the other node has not been heard and the store has not responded."""
+    """Seconds for which the other node's heartbeats have been missing and etcd has not responded."""
     head_start: bool
     """True if this node owns groups, or if the other node is known to own none."""
     voters: Literal["alone", "both", "other"]
-    """Which nodes vote, according to this node's etcd member: `alone` (only this node), `both`, or `other` (anything
-    else)."""
+    """Who votes according to the local etcd member: only this node (`alone`), `both` nodes, or `other`."""
     applied: bool = False
     """True if the other node reports, in its current incarnation, that it has applied its own vote."""
     confirmed: bool = False
     """True if the store has committed a change since this node knew of both votes, and no vote is being changed."""
     wanted: int = BOTH
-    """What the record should say: BOTH, the only node that keeps its vote, or CLOSED if the witness is not used any
-    more."""
+    """Desired witness record: `BOTH`, the only node that keeps its vote, or `CLOSED` if no longer in use."""
     coordinates: bool = False
     doubt: bool = False
-    """True if this node's write to the record may still be applied, because neither it nor a later one was
-    confirmed."""
+    """True if an unconfirmed write of this node to the witness record may still be applied."""
 
 
 class ReplaceRecord(LocalValue):
-    """Next step: replace the record of the light witness, if it has not changed since this node read it."""
+    """Light-witness action: compare-and-swap the witness record, so that it names `holder`."""
 
     holder: int
 
 
 class ContinueAlone(LocalValue):
-    """Next step: form a majority with a temporary member, and remove the other node's member."""
+    """Light-witness action: regain etcd quorum with a temporary member, then remove the other node's member."""
 
 
 class Blocked(LocalValue):
-    """Next step: none, because this node may neither write the record nor continue alone.
-
-    `why` is the reason to show.
-    """
+    """Light-witness result: this node may neither write the witness record nor continue alone, because of `why`."""
 
     why: str
 
@@ -84,16 +78,16 @@ LightWitnessStep = ReplaceRecord | ContinueAlone | Blocked
 
 
 def may_remove_other_vote(inputs: WitnessInputs) -> bool:
-    """Return True if this node may remove the other node's vote.
+    """Return True if this node may remove the other node's etcd vote in a cluster with a light witness.
 
-    The record must name this node, and no earlier write of this node may still change the record.
+    The witness record must name this node, and no earlier write of this node may still change it.
     """
     named = inputs.record is not None and inputs.record.holder == inputs.node
     return inputs.leads and named and not inputs.doubt and inputs.voters == "both"
 
 
 class WaitingTimes(LocalValue):
-    """How long one node must wait before it tries to continue alone, in seconds."""
+    """How long a node waits after losing the other voter before it tries to win the witness, in seconds."""
 
     suspicion_s: float
     behind_s: float
@@ -103,10 +97,10 @@ class WaitingTimes(LocalValue):
 def light_witness_step(
     inputs: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None
 ) -> LightWitnessStep | None:
-    """Return what this node must do about the light witness now; None if nothing.
+    """Return this node's next action in the light-witness tie-breaker protocol; None if there is none.
 
-    `won` is the record with which this node may continue alone, once the witness has *confirmed* that it was written.
-    `won` is None as soon as this node sends another write.
+    `won` is the witness record that this node has written to continue alone, once the witness has confirmed the write.
+    It is None again as soon as this node sends another write.
     """
     if not inputs.reached:
         return Blocked("the light witness does not respond") if not inputs.leads else None
@@ -120,15 +114,13 @@ def light_witness_step(
 
 
 def _with_store(inputs: WitnessInputs) -> LightWitnessStep | None:
-    """Return what to do about the record while the store responds. The record must then name the nodes that vote."""
     record = inputs.record
     whole = inputs.voters == "both" and inputs.applied and inputs.confirmed
     if record is None or record.holder == CLOSED:
         opens = inputs.wanted != CLOSED and (inputs.voters == "alone" or (whole and inputs.coordinates))
         return ReplaceRecord(inputs.node) if opens else None
     if record.holder == inputs.wanted:
-        # Replace the record before a vote is removed, so that an earlier *both* of this node fails if it is applied
-        # late.
+        # Replace the record before a vote is removed, so that a late write of *both* by this node fails.
         return (
             ReplaceRecord(inputs.node)
             if inputs.wanted == inputs.node and inputs.doubt and inputs.voters == "both"

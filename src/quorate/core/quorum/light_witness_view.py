@@ -19,7 +19,7 @@ def gives_up_vote(view: ClusterView, node: int) -> bool:
 
 
 def wanted_holder(view: ClusterView, node: int, other: int) -> int:
-    """Return what `node` wants the light witness's record to say. `other` is the second voter; 0 if there is none."""
+    """Return the value that the witness record should hold. `other` is the second voter; 0 if there is none."""
     if view.quorum_spec.model != "light_witness":
         return CLOSED
     if not other:
@@ -31,10 +31,7 @@ def wanted_holder(view: ClusterView, node: int, other: int) -> int:
 
 
 def has_head_start(view: ClusterView, node: int, other: int) -> bool:
-    """Return True if `node` owns groups, or if the `other` node owns none.
-
-    Such a node tries to continue alone first.
-    """
+    """Return True if `node` may race for the light witness first: it owns groups, or `other` owns none."""
     owners = {known.record.owner for known in view.assignments.values()}
     return node in owners or other not in owners
 
@@ -46,7 +43,7 @@ def all_stopped_using_witness(view: ClusterView) -> bool:
 
 
 def may_continue_alone(view: ClusterView, node: int) -> bool:
-    """Return True if `node` reports that it reaches the light witness, and that the record lets it continue alone."""
+    """Return True if `node` reports that it reaches the light witness and could win it if its peer failed."""
     status = view.quorum_status(node)
     known = view.nodes.get(node)
     allowed = status is not None and status.reached and status.record_opened and status.seen_holder in {BOTH, node}
@@ -67,9 +64,9 @@ def record_holder(view: ClusterView) -> int:
 
 
 def is_record_settled(view: ClusterView) -> bool:
-    """Return True if every voter that is up has read the light witness's record and it says what it should say.
+    """Return True if every live voter has read the light witness's record and found the expected value.
 
-    With another quorum model, the result is True after the light witness was removed from the configuration.
+    With another quorum model, return True once the light witness was removed from the configuration.
     """
     if view.quorum_spec.model != "light_witness":
         return view.quorum_spec.kind not in LIGHT_KINDS
@@ -82,7 +79,7 @@ def is_record_settled(view: ClusterView) -> bool:
 
 
 def light_witness_problem(view: ClusterView) -> str:
-    """Return what prevents a light witness from letting a surviving node continue alone; empty if nothing does."""
+    """Return a message that says why the light witness could not break a tie now; empty if it could."""
     named = BOTH
     for node in sorted(view.authority.voters & view.authority.up().keys()):
         status = view.quorum_status(node)

@@ -1,9 +1,8 @@
 """Decide whether a node's etcd member is healthy, and how fast its disk is (decision 0077).
 
-A member has failed if it has not responded for `UNRESPONSIVE_AFTER_S`, which is longer than a start takes. A disk
-counts as slow if the mean fsync time, from etcd's own metrics, is too long between two checks twice in a row. So one
-slow moment does not count. The data of the members are compared at the same revision, at which they must be equal. If
-they differ, one member is corrupt.
+A member has failed if it has not responded for `UNRESPONSIVE_AFTER_S`, which is longer than a start takes. A disk is
+slow if etcd's mean fsync time is too long in two consecutive intervals. The members' data is compared at the same
+revision; a difference means that one member is corrupt.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from typing import Final
 
 UNRESPONSIVE_AFTER_S: Final = 8.0
 SLOW_MS: Final = 100
-"""If an fsync takes longer than this, every change is slow and elections become likely."""
+"""Mean fsync time from which a disk is reported as slow, because etcd elections become likely."""
 STEP_MS: Final = 50
 """The fsync time is rounded to a multiple of this value, because every new value causes a write to the store."""
 MIN_WRITES: Final = 5
@@ -67,7 +66,7 @@ class MemberHealth:
         """Record the member's number of fsyncs since its start, and their total duration."""
         before = self._writes
         if before is not None and total_s >= before[0] and 0 <= writes - before[1] < MIN_WRITES:
-            return  # too few writes for a mean; they count in the next measurement
+            return  # too few fsyncs for a mean; the next measurement includes them
         self._writes = (total_s, writes)
         if before is None or total_s < before[0] or writes < before[1]:
             return  # the member was restarted
@@ -77,15 +76,13 @@ class MemberHealth:
 
 
 def compare_data(own: str, others: Mapping[str, str], voters: int) -> tuple[bool, str]:
-    """Return True if this member's data must not be trusted, and a message about the difference.
+    """Compare this etcd member's data hash with the other voters'. Return (is corrupt, message).
 
-    `others` holds the digest of each other voter's data, by the name of the voter.
-
-    If a majority of all voters has the same data, these data are right, because a majority has every acknowledged
-    change. Without such a majority nobody knows which data are right.
+    `others` maps each other voter's name to its hash. Only data that a majority shares is known to be right, because a
+    majority has every acknowledged change. The message is empty if this member has no difference to report.
     """
     if 2 * (1 + sum(digest == own for digest in others.values())) > voters:
-        return False, ""  # a member whose data differ from the majority reports this itself
+        return False, ""  # a member that differs from the majority reports this itself
     differing = sorted(name for name, digest in others.items() if digest != own)
     if not differing:
         return False, ""
@@ -116,7 +113,6 @@ def port_in_use_message(port: int, program: str) -> str:
 
 
 def _log_message(line: str) -> str:
-    """Return the message and the error of a log line in JSON; return any other line unchanged."""
     try:
         log_entry = json.loads(line)
     except (ValueError, RecursionError):

@@ -20,7 +20,7 @@ DUPLICATE_DETECTION_S: Final = 60.0
 
 
 def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:
-    """Return why the node must not rebuild its etcd member without an operator; an empty string if it may.
+    """Return the reason that blocks an automatic rebuild of the node's etcd member; empty if nothing does.
 
     `incarnation` is the incarnation of the calling machine, and `wall_s` is its wall-clock time.
     """
@@ -39,7 +39,10 @@ def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: flo
 
 
 def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec) -> NodeSpec | None:
-    """Return the other node if every change has needed exactly its vote and that of `node` (decision 0281)."""
+    """Return the other voter if `node` is one of exactly two and there is no quorum resource; else None.
+
+    Every commit has then needed both votes (decision 0281).
+    """
     voters = {spec.node: spec for spec in nodes if spec.votes}
     if quorum.kind or len(voters) != 2 or node not in voters or any(spec.vote_pending for spec in nodes):
         return None
@@ -47,7 +50,7 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
 
 
 def can_resync_member(other: Heard, seen: MemberLog | None) -> bool:
-    """Return True if the only other voter can send all data to an empty member. `seen` is its newest known log.
+    """Return True if the only other etcd voter can resync an empty member. `seen` is its last known Raft log.
 
     A member that is still leader remembers the previous log of the empty member, and would make it exit.
     """

@@ -1,8 +1,8 @@
-"""Decide whether a node's etcd member may start with the data on its disk, or they were rolled back (decision 0130).
+"""Detect that the disk of a node's etcd member was rolled back, before the member starts (decision 0130).
 
 Every acknowledged change is on the disks of a majority of voters. If one of these disks is restored from an older
 image, a majority may lack the change, and could elect a leader without it. So every node remembers how long the Raft
-logs of the other members were, and queries the others before its own member starts. Heartbeats carry the query and the
+logs of the other members were, and queries the others before it starts its member. Heartbeats carry the query and the
 responses, because etcd may not be running at that time.
 """
 
@@ -22,38 +22,38 @@ A member that starts without responses does no harm, because it cannot win an el
 
 
 class OlderLog(LocalValue):
-    """Decision: the member must not vote with the log on its disk, because nodes have seen more of this log."""
+    """Decision: the local etcd member must not vote, because its Raft log was rolled back."""
 
     seen_by: tuple[int, ...]
-    """The nodes that have seen more; empty if etcd no longer lists the member on this disk."""
+    """The nodes that have seen a longer Raft log; empty if etcd no longer lists the member on this disk."""
     than_data: bool = False
-    """True if the member's own data file shows that the log was longer."""
+    """True if the etcd member's database file shows that its Raft log was once longer."""
 
 
 class StartLater(LocalValue):
-    """Decision: the member must wait before it starts, because the node does not know enough yet."""
+    """Decision: delay the start of the local etcd member until a disk rollback can be ruled out."""
 
     older: tuple[int, ...] = ()
-    """Voters whose members run with an older log than this node has seen of them."""
+    """Voters whose etcd members run with a shorter Raft log than this node last saw on them."""
     refused_by: tuple[int, ...] = ()
-    """Nodes that take another machine for this node. Two members with the same identity must not vote."""
+    """Nodes that have a different machine on record for this node. Two members with one identity must not vote."""
 
 
 class LogAhead(LocalValue):
-    """Decision: the member must not start, because the store continued without changes that only this disk has.
+    """Decision: the local etcd member must not start, because the cluster continued without changes it has.
 
-    A majority of voters works, but it needs a member whose disk is older than the log that this node has seen of it. If
-    this node's member started, it would corrupt its data, or crash repeatedly. An operator must check the nodes first.
+    A majority of voters works, but it relies on a member whose disk was rolled back. If the local member started, it
+    would corrupt its data, or crash repeatedly. An operator must check the nodes first.
     """
 
     of: tuple[int, ...]
-    """The nodes with an older disk; empty if nobody knows which disks are older."""
+    """The nodes whose disks were rolled back; empty if unknown."""
 
 
 class DifferentData(LocalValue):
-    """Decision: the member must not run, because its data differ from the data of a majority.
+    """Decision: the local etcd member must not run, because its data differs from the majority's.
 
-    If a member with different data became leader, the others would follow a log that does not fit their data.
+    If it became leader, the others would follow a Raft log that does not match their data.
     """
 
     what: str
@@ -63,26 +63,25 @@ StartDecision = Literal["start"] | OlderLog | LogAhead | StartLater
 
 
 def detect_rollback(own: MemberLog | None, heard: Iterable[Heard]) -> OlderLog | None:
-    """Return which nodes have seen more of this member's log than its disk holds; None if no node has."""
+    """Return a rollback decision if peers have seen a longer Raft log than the local etcd member has, or None."""
     seen_by = {one.peer.node for one in heard if one.seen_log is not None and own and own.is_older_than(one.seen_log)}
     return OlderLog(tuple(sorted(seen_by))) if seen_by else None
 
 
 def detect_local_rollback(own: MemberLog, remembered_log: MemberLog | None, node: int) -> OlderLog | None:
-    """Return `OlderLog` if the member's disk lacks entries of which this node itself knows; otherwise None.
+    """Return a rollback decision if the local Raft log is shorter than this node remembers; otherwise None.
 
-    In that case only the etcd data directory was rolled back, not the rest of the node's state. Without this check, the
-    cluster could continue from the older disk. The node would later compare the store with what it had read before, and
-    believe that its own disk has more.
+    Then only the etcd data directory was rolled back, not the rest of the node's state. Without this check, the cluster
+    could continue from the older disk, and the node would later wrongly conclude that its disk is ahead.
     """
     return OlderLog((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
 
 def reason_to_stop(own: MemberLog | None, heard: Collection[Heard], voters: int, *, led: bool) -> OlderLog | None:
-    """Return which nodes have seen more of the running member's log, if the member must stop because of them.
+    """Return a rollback decision if the running etcd member must stop because its log was rolled back, or None.
 
-    `voters` is the number of all voters. If a working majority (`led`) needs this member, it is too late: the majority
-    has already written more. Stopping the member would take the store down, and bring no lost change back.
+    `voters` is the number of all voters. If the member has a leader (`led`) and the majority needs it, it is too late:
+    stopping it would take etcd down, and bring no lost change back.
     """
     older = detect_rollback(own, heard)
     if older is None or not led:
@@ -91,7 +90,7 @@ def reason_to_stop(own: MemberLog | None, heard: Collection[Heard], voters: int,
 
 
 def has_majority_without_member(heard: Iterable[Heard], voters: int) -> bool:
-    """Return True if the nodes' members prove that a majority of all voters works without this node's member."""
+    """Return True if peers' heartbeats show that a majority of etcd voters works without the local member."""
     return 2 * sum(one.log_led for one in heard if not one.silent) > voters
 
 
@@ -111,13 +110,13 @@ def decide_start(
     others: Collection[int],
     waited_s: float,
 ) -> StartDecision:
-    """Decide whether this node's etcd member may start now.
+    """Decide whether the local etcd member may start now, or its disk may have been rolled back.
 
-    `own` is the log on this node's disk. `seen` holds the newest logs that this node has seen of the other members.
-    `others` are the other nodes that vote, and `waited_s` is the time since this node first queried them.
+    `own` is the Raft log on this node's disk. `seen` holds the newest logs that this node has seen of the other
+    members. `others` are the other voters, and `waited_s` is the time since this node first queried them.
 
-    The response of one node that is up is enough, because that node heard this one until it stopped. After a power loss
-    of all nodes none is up, so each node may be the only one that saw the newest log.
+    A response from one node that is up is enough, because it received this node's heartbeats until the end. After a
+    power loss of all nodes none is up, so any node may be the only one that saw the newest log.
     """
     responses = [one for one in heard if not one.silent]
     older = detect_rollback(own, responses)

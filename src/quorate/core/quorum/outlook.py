@@ -23,9 +23,9 @@ def voter_name(view: ClusterView, voter: int) -> str:
 
 
 def storage_vote_obstacle(view: ClusterView) -> str:
-    """Return why the quorum storage must not get a vote now.
+    """Return the reason that blocks giving the quorum storage a vote; empty if nothing does.
 
-    The result is empty if every node that is up sees the same quorum storage.
+    For shared storage, every node that is up must see the same one.
     """
     if view.quorum_spec.kind == "witness":
         return _witness_vote_obstacle(view)
@@ -50,10 +50,7 @@ def storage_vote_obstacle(view: ClusterView) -> str:
 
 
 def _witness_vote_obstacle(view: ClusterView) -> str:
-    """Return why the witness host must not get a vote now; empty if at least one node reaches it.
-
-    If only some nodes do not reach the witness host, its vote still helps the others.
-    """
+    """Return what blocks the witness host's vote; empty if any node reaches it, since the vote helps that node."""
     quorum_report = view.quorum_member_report()
     if quorum_report is not None:
         return ""
@@ -66,7 +63,7 @@ def _witness_vote_obstacle(view: ClusterView) -> str:
 
 
 def storage_problem(view: ClusterView) -> str:
-    """Return what is wrong with a quorum storage that has a vote; an empty string if it works."""
+    """Return a message about a fault of the quorum storage or witness; an empty string if it works."""
     if view.quorum_spec.model == "light_witness":
         return light_witness_problem(view)
     violation = storage_vote_obstacle(view)
@@ -94,7 +91,7 @@ def forced_out_voters(view: ClusterView) -> frozenset[int] | None:
 
 
 class QuorumSummary(LocalValue):
-    """Says which voters the cluster has, which of them are up, and how many it needs."""
+    """The cluster's voters, those that are up, and the number needed for quorum."""
 
     voters: frozenset[int]
     up: frozenset[int]

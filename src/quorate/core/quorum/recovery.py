@@ -25,7 +25,10 @@ class ForceQuorumPlan(LocalValue):
 
 
 def working_members(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
-    """Return the nodes whose members have a leader, on the timeline of this epoch. An unknown epoch is 0."""
+    """Return the peers whose etcd members have a leader and share `epoch`'s forced-quorum timeline.
+
+    If `epoch` is 0 (unknown), the peers' highest epoch is used.
+    """
     timeline = timeline_of(epoch or max((one.epoch for one in heard if not one.silent), default=0))
     return frozenset(
         one.peer.node
@@ -44,10 +47,10 @@ def plan_force_quorum(
     is_blocked: bool = False,
     has_data: bool = True,
 ) -> ForceQuorumPlan | None:
-    """Return how to force quorum with the newest data that are left; None if quorum should not be forced.
+    """Plan a forced quorum on the surviving node with the newest data; None if quorum should not be forced.
 
-    `log` is that of this node's etcd member, and `is_blocked` is True if this member cannot start. `has_data` is False
-    if this node has no data directory with which quorum could be forced.
+    `log` is the Raft log of the local etcd member, and `is_blocked` is True if this member cannot start. `has_data` is
+    False if this node has no data directory with which quorum could be forced.
     """
     reachable = {one.peer.node: one for one in heard if not one.silent}
     absent = frozenset(nodes) - {node, *reachable}

@@ -3,9 +3,9 @@
 `StorageControl` only decides. The caller executes one action at a time and reports the result.
 
 A claim is a lease record on the storage, which its holder (the node that controls the storage) renews. It counts from
-when its write was *sent*. If the holder has not renewed its claim for the lease time L, it stops the member. Another
-node may take over if the holder's lock was released. On a storage without locks, it must have seen the same claim
-unchanged for L + G on the slowest clock. G is the stop time.
+when its write was *sent*. If the holder fails to renew it within the lease duration, it stops the member. Another node
+may take over if the holder's lock was released. On a storage without locks, it must have seen the claim unchanged for
+the lease duration plus the self-fencing time, allowing for clock drift.
 
 A node needs no node lease to control the storage, because it may still be trying to form the cluster. But the holder
 gives up control if its node lease has expired, or if it gets none within the arbitration time.
@@ -21,19 +21,13 @@ from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue
 
 ControlMode = Literal["hold", "stay", "release"]
-"""What a node wants to do about the quorum storage.
-
-`hold` means: claim the storage if no node controls it. `stay` means: keep control, but do not claim the storage.
-`release` means: give up control.
-"""
+"""A node's goal for the quorum storage: claim it (`hold`), keep it only if it has it (`stay`), or `release` it."""
 
 ARBITRATION_TIMEOUT_S: Final = 20.0
-"""QuorumArbitrationTimeMax: a node gives up the quorum storage if it gets no lease within this time (behaviours 02
-§8.4)."""
+"""A node releases the quorum storage if it gets no lease within this time (QuorumArbitrationTimeMax)."""
 
 HEARTBEATS_PER_READ: Final = 5
-"""A node that does not want to control the quorum storage reads the claim only once in this number of heartbeat
-intervals."""
+"""Heartbeat intervals between reads of the quorum storage's claim, on a node that does not want to hold it."""
 
 MAX_FAILED_STARTS: Final = 5
 """After this many early exits of the storage's member, the node gives up control, so that another node can try."""
@@ -44,16 +38,13 @@ class ReadClaim(LocalValue):
 
 
 class TakeControl(LocalValue):
-    """Action: claim the quorum storage.
-
-    `still` is the previous claim, which has stayed unchanged for long enough; None if no claim had to be observed.
-    """
+    """Action: claim the quorum storage. `still` is the expired claim to replace; None if no wait was needed."""
 
     still: Hashable | None
 
 
 class RenewClaim(LocalValue):
-    """Action: renew this node's claim by increasing its counter."""
+    """Action: renew this node's claim (lease record) on the quorum storage by increasing its counter."""
 
 
 class StartMember(LocalValue):
@@ -61,10 +52,7 @@ class StartMember(LocalValue):
 
 
 class StopMember(LocalValue):
-    """Action: stop the etcd member on the quorum storage.
-
-    `at_once` is True if any further write of the member is dangerous.
-    """
+    """Action: stop the etcd member on the quorum storage; immediately if `at_once`, as writes are unsafe."""
 
     at_once: bool
     reason: str
@@ -80,7 +68,7 @@ ControlAction = ReadClaim | TakeControl | RenewClaim | StartMember | StopMember 
 
 
 class ClaimStatus(LocalValue):
-    """Says which claim was read from the quorum storage. `claim` changes whenever its holder renews the claim."""
+    """The lease record (claim) as read from the quorum storage. `claim` changes with every renewal."""
 
     claim: Hashable | None
     free: bool
@@ -100,7 +88,7 @@ def keep_control_s(timings: Timings) -> float:
 
 
 class StorageControl:
-    """Decides what one node does about the quorum storage. All times are seconds on the node's own boot-time clock."""
+    """Decides when this node claims, renews or releases the quorum storage. Times are seconds since boot."""
 
     def __init__(self, timings: Timings, *, lock_ends_with_holder: bool) -> None:
         self.timings = timings
@@ -113,14 +101,12 @@ class StorageControl:
         """True if the member can be started, because its directory on the storage exists or may be created."""
         self._claim_status: ClaimStatus | None = None
         self._tried = False
-        """True if this node has already tried to claim the storage since it last read the claim."""
         self._unchanged_since = 0.0
         self._next_read_at = 0.0
         self._claimed_at = 0.0
         self._renewed_at = 0.0
         self._lease_seen = False
         self._lease_at = 0.0
-        """When this node last had a valid lease."""
         self._start_at = 0.0
         self._failed_starts = 0
         self._hold_off_until = 0.0
@@ -182,7 +168,7 @@ class StorageControl:
 
     @property
     def expires_at(self) -> float:
-        """When this node's claim expires, unless it is renewed before."""
+        """When this node's claim on the quorum storage expires, unless it is renewed."""
         return self._renewed_at + self.timings.lease_s
 
     def _renew_at(self) -> float:
@@ -241,11 +227,11 @@ def hears_active_node(heard: Iterable[Heard]) -> bool:
 def wanted_mode(
     *, here: bool, leaving: bool, lease_held: bool, may_run: bool, alone_for_s: float, timings: Timings
 ) -> ControlMode:
-    """Return what this node wants to do about the quorum storage.
+    """Return whether this node should claim, keep or release the quorum storage.
 
     - `here`: the cluster has a quorum storage
     - `may_run`: this node votes, or only the quorum resource votes
-    - `alone_for_s`: for how many seconds this node has heard no active node
+    - `alone_for_s`: seconds without a heartbeat from an active node
 
     A starting node first looks for nodes that are up, and takes control only if it finds none (CF-01). A node that is
     up claims a quorum storage that no node controls any more.

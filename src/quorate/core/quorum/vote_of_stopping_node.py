@@ -18,10 +18,10 @@ def gives_up_vote_when_stopping(view: ClusterView, node: int) -> bool:
 
 
 def must_give_up_vote(view: ClusterView, node: int) -> bool:
-    """Return True if the other nodes have a majority only without the votes of `node` and of other stopping nodes.
+    """Return True if the remaining nodes keep quorum only if `node` and other stopping nodes lose their votes.
 
-    Stopping nodes do not count as remaining, so a cluster that stops as a whole changes no votes. Nor does the quorum
-    resource: if it had the only vote, a starting node could not read the store.
+    If no node remains, as when the whole cluster stops, no votes change. The quorum resource alone is not enough: if it
+    had the only vote, a starting node could not read the cluster database.
     """
     spec = view.quorum_spec
     if not spec.dynamic_votes or spec.model not in {"node_majority", "node_and_disk_majority"}:

@@ -1,9 +1,8 @@
-"""Decide which single step, if any, changes the votes of the cluster database next (design §3).
+"""Decide the next change to etcd's set of voters, one step at a time (dynamic quorum, design §3).
 
-The decision is deterministic, and every step is idempotent, so it can be repeated after an interruption at any point.
-
-Before a vote changes, it is recorded as *pending*, until the record says how the change ended. Only one vote is pending
-at a time. While it is, every proof that depends on votes must hold with and without this vote.
+The decision is deterministic, and every step is idempotent, so it can be repeated after an interruption. Before a vote
+changes, it is recorded as *pending*, until the outcome is recorded. Only one vote is pending at a time. Meanwhile,
+every quorum calculation must hold with and without this vote.
 
 The vote of a lost node is removed only if the cluster can then survive more further losses. Two lost voters of five are
 removed together. Removing one lost voter of three would gain nothing, and would keep the lost node from voting when it
@@ -29,7 +28,7 @@ LIGHT_VOTERS: Final = 2
 
 
 def majority_of(voters: int) -> int:
-    """Return how many voters are a majority of `voters` voters."""
+    """Return the number of votes that is a majority of `voters`."""
     return voters // 2 + 1
 
 
@@ -62,10 +61,7 @@ def removable_voters(voters: frozenset[int], up: frozenset[int]) -> frozenset[in
 
 
 class StoreMember(LocalValue):
-    """An entry of etcd's member list.
-
-    `voter` is the number of its node, `QUORUM_VOTER`, or -1 if the node is unknown.
-    """
+    """An entry of etcd's member list. `voter` is its node number, `QUORUM_VOTER`, or -1 if unknown."""
 
     id: int
     voter: int
@@ -78,19 +74,18 @@ class StoreMember(LocalValue):
 
 
 class NodeVote(LocalValue):
-    """Says whether a node votes, and what decides whether it should vote."""
+    """A node's current etcd vote, and the inputs that decide whether it should have one."""
 
     votes: bool
     pending: bool
     weight: int = 1
     up: bool = True
     returns: bool = False
-    """True if the node gives up its vote only until it has a new etcd member. No other node gets its place
-    meanwhile."""
+    """True if the node lacks its vote only while its etcd member is rebuilt. No other node gets the vote."""
 
 
 class VoteState(LocalValue):
-    """Holds everything that decides which vote changes next."""
+    """All inputs to the decision about the next change of etcd's voters."""
 
     model: QuorumModel
     nodes: Mapping[int, NodeVote]
@@ -109,16 +104,15 @@ class VoteState(LocalValue):
     is_empty: bool = False
     """True if no node controls the quorum storage, and a node finds it without the claim of this cluster."""
     violation: str = ""
-    """Why the quorum storage must not get a vote now, for example because a node does not reach it; empty if it may."""
+    """The reason that blocks giving the quorum storage a vote, such as an unreachable storage; empty if none."""
     record_open: str = ""
-    """Why the record of a light witness may still be used; empty if it is closed.
+    """Why a node may still rely on the light witness's record; empty once the record is closed.
 
-    Until the record is closed, only the node that it names may remove a vote.
-    """
+    Until then, only the node that the record names may remove a vote."""
     dynamic: bool = True
     lower_priority: int = 0
     forced_by_voter: bool = True
-    """See `ForcedQuorum.had_vote`."""
+    """True if the node on which quorum was forced had a vote (`ForcedQuorum.had_vote`)."""
     forced_without: frozenset[int] | None = None
     """The voters that *force quorum* declared lost; None if quorum was not forced."""
 
@@ -172,7 +166,7 @@ class ForgetForcedQuorum(LocalValue):
 
 
 class VoteWait(LocalValue):
-    """No step is possible now, although a vote should change. `why` says what prevents the change."""
+    """Step: wait, because `why` blocks a needed change of etcd's voters."""
 
     why: str
 
@@ -206,9 +200,7 @@ def may_vote(node: int, vote_state: VoteState) -> bool:
 def _light_witness_voters(vote_state: VoteState) -> list[int]:
     """Return the two nodes that should vote in a cluster with a light witness.
 
-    Nodes that have a vote come first, then nodes that are about to get one, then nodes that are up, then lower numbers.
-    The member of a node that is about to get a vote may have the vote already. If another node took the place of this
-    node, there would be a third voter.
+    A pending voter ranks above other non-voters, because it may have its vote already and would be a third voter.
     """
     votes = vote_state.nodes
 
@@ -247,7 +239,6 @@ def next_vote_step(vote_state: VoteState) -> VoteStep | None:
 
 
 def _force_step(vote_state: VoteState) -> VoteStep | None:
-    """Keep the record of *force quorum* until a majority of the previous voters is back (behaviours 02 §8.9)."""
     lost = vote_state.forced_without
     if lost is None or not (vote_state.forced_by_voter or lost - {QUORUM_VOTER} <= _up(vote_state)):
         return None
@@ -355,7 +346,6 @@ def _node_step(vote_state: VoteState) -> VoteStep | None:
 
 
 def _unwanted(vote_state: VoteState) -> frozenset[int]:
-    """Return the nodes whose members should be removed from etcd."""
     if vote_state.model == "disk_only" and not (vote_state.quorum_votes and vote_state.runs):
         return frozenset()  # the quorum resource must vote and run before the other votes are removed
     voters = _voters(vote_state)
@@ -367,7 +357,6 @@ def _unwanted(vote_state: VoteState) -> frozenset[int]:
 
 
 def _removal(voter: int, member: StoreMember, vote_state: VoteState, waiting: str) -> VoteStep:
-    """Begin to remove a vote, by recording it as pending, if a majority is left without it."""
     if _pending(vote_state) - {voter}:
         return VoteWait(f"{waiting}: another vote is being changed")
     left = _voters(vote_state) - {voter}

@@ -1,10 +1,10 @@
 """Decide whether a witness host runs or creates a cluster's etcd member, waits, or reports lost data (design §3).
 
-An etcd member list can come from any node and may be stale. So existing data on the witness host are always used, with
+An etcd member list can come from any node and may be stale. So existing data on the witness host is always used, with
 one exception: a list shows, at this host's address, a member that never ran and that this host has never seen. Then the
 cluster has removed the previous member, because two members cannot have the same address.
 
-A member that ran once and whose data are lost is never started empty, because it could vote twice in the same election.
+A member that ran once and whose data is lost is never started empty, because it could vote twice in the same election.
 """
 
 from __future__ import annotations
@@ -23,30 +23,24 @@ class ListedMember(LocalValue):
 
 
 class RunMember(LocalValue):
-    """Decision: run the member on its existing data."""
+    """Decision: run the witness host's etcd member on its existing data directory."""
 
     id: int
 
 
 class CreateMember(LocalValue):
-    """Decision: create the data of a new member and run it.
-
-    The data of the `previous` member are archived; `previous` is 0 if there was no member.
-    """
+    """Decision: create and run a new etcd member, and archive the data of the `previous` one (0 if none)."""
 
     id: int
     previous: int
 
 
 class NoMember(LocalValue):
-    """Decision: run no member, because the cluster has given this witness host none."""
+    """Decision: run no etcd member, because the cluster has not added one for this witness host."""
 
 
 class MemberDataLost(LocalValue):
-    """Decision: report that the data of a member that ran are lost.
-
-    The cluster must remove this member and add a new one.
-    """
+    """Decision: report that the witness's etcd member has lost its data, so that the cluster replaces it."""
 
     id: int
 
@@ -55,10 +49,10 @@ WitnessHostDecision = RunMember | CreateMember | NoMember | MemberDataLost
 
 
 def witness_decision(listed: Iterable[ListedMember], kept: int, created: frozenset[int]) -> WitnessHostDecision:
-    """Return what the witness host must do for the cluster now.
+    """Decide whether the witness host runs, creates or reports as lost its etcd member for one cluster.
 
-    `listed` are the members at this host's address in all available lists. `kept` is the member whose data are on this
-    host; 0 if the host has no data. `created` are all members that were ever created on this host.
+    `listed` are the members at this host's address in all available member lists. `kept` is the member whose data is on
+    this host; 0 if there is none. `created` are all members that were ever created on this host.
     """
     seen = tuple(listed)
     fresh = [m.id for m in seen if m.learner and not m.started and m.id not in created]
@@ -70,5 +64,5 @@ def witness_decision(listed: Iterable[ListedMember], kept: int, created: frozens
 
 
 def forgotten_members(listed: Iterable[ListedMember], created: frozenset[int]) -> frozenset[int]:
-    """Return the members that ran at this address but are unknown to this disk, because it was rolled back."""
+    """Return the etcd members that ran at this address but of which this host's rolled-back disk has no record."""
     return frozenset(member.id for member in listed if member.started and member.id not in created)

@@ -16,19 +16,19 @@ GIVEN_UP_KEPT: Final = 8
 
 
 class Adopt(LocalValue, kw_only=True):
-    """Next step of the chosen replica: use the data that the adoption in the record names."""
+    """Replica step: make the local data, as chosen by an operator, the resource's new authoritative data."""
 
     adoption: int
     number: int
 
 
 def data_identity(data: str, adoption: int) -> str:
-    """Return the cluster's id for data that their resource type calls `data`, after the adoption with this number."""
+    """Return the id of a replicated data set: the resource type's id `data`, plus `#adoption` if nonzero."""
     return f"{data}#{adoption}" if adoption else data
 
 
 def adoption_number(data: str) -> int:
-    """Return the adoption number in a data id; 0 for the initial data of a resource."""
+    """Return the `#N` suffix of a data id, which counts an operator's data adoptions; 0 for the initial data."""
     _, mark, number = data.rpartition("#")
     return int(number) if mark and number.isdecimal() else 0
 
@@ -36,9 +36,10 @@ def adoption_number(data: str) -> int:
 def with_adoption(
     record: ReplicationRecord, wanted: Adoption, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
 ) -> ReplicationRecord:
-    """Return the record that begins an adoption. No primary may be running, and none may resume later.
+    """Return the replication record that starts adopting one node's data as the authoritative data set.
 
-    No replica has the data of this record, so none becomes primary before the chosen one has done its step.
+    No primary may be running, and none may resume later. No replica can be promoted until that node has adopted the
+    data.
     """
     number = 1 + max(map(adoption_number, (record.data, *(status.data for status in statuses))))
     previous = record.data.removesuffix(data_identity("", adoption_number(record.data)))
@@ -55,10 +56,10 @@ def with_adoption(
 def adoption_step(
     record: ReplicationRecord, number: int, status: ReplicaStatus, reported: ReplicaStatus | None, used_generation: int
 ) -> Adopt | ReplicationRecord | None:
-    """Return the chosen replica's next step under the assignment `number`, or the record that ends the adoption.
+    """Return the next action in adopting a replica's data: a replica step, the final record, or None to wait.
 
-    `status` is the current status of the replica, and `reported` is the one in the store. `used_generation` is the
-    highest generation that the type has found elsewhere, for example in an archive.
+    `number` is the group's assignment number. `status` is the replica's current status, and `reported` the one in etcd.
+    `used_generation` is the highest generation that the resource type has found elsewhere, for example in an archive.
     """
     wanted, done = adoption_number(record.data), adoption_number(status.data)
     if done < wanted:

@@ -14,7 +14,7 @@ from quorate.model.resources.replication import DurabilityRecord, Position, Repl
 
 
 class MissingReports(LocalValue, kw_only=True):
-    """Why no replica may become primary yet: at least `needed` more of `nodes` must report, or `primary` alone."""
+    """What blocks a primary election: `needed` more of `nodes`, or the old `primary`, must report a position."""
 
     primary: int
     nodes: tuple[int, ...]
@@ -24,10 +24,10 @@ class MissingReports(LocalValue, kw_only=True):
 def reported_positions(
     statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, number: int
 ) -> dict[int, Position]:
-    """Return the positions that count for the choice under assignment `number`, by node.
+    """Return, by node, the replication positions that are valid for the primary election `number`.
 
-    A report under an older number does not count, because the replica may have received more changes since. Nor does
-    that of a replica with other data, or of an incomplete one.
+    `number` is the group's assignment number. Older reports are ignored, because the replica may have received more
+    changes since. So are replicas that have a different data set or are not in sync.
     """
     return {
         node: status.position
@@ -40,10 +40,10 @@ def reported_positions(
 
 
 def missing_reports(record: ReplicationRecord, positions: Mapping[int, Position]) -> tuple[MissingReports, ...]:
-    """Return which reports are still missing before a primary may be chosen.
+    """Return which replicas must still report their positions before a primary can be chosen safely.
 
-    For each durability record, a report from its primary is enough. Otherwise so many members must report that at least
-    one of them has each acknowledged change.
+    For each recorded synchronous setting, a report from its primary is enough. Otherwise so many standbys must report
+    that at least one of them has each acknowledged change.
     """
     missing = []
     for one in record.durability:
@@ -57,10 +57,10 @@ def missing_reports(record: ReplicationRecord, positions: Mapping[int, Position]
 
 
 def without_discarded(record: ReplicationRecord, positions: Mapping[int, Position]) -> dict[int, Position]:
-    """Return the positions without the replicas whose changes may have been discarded. No report may be missing.
+    """Filter out the positions of replicas whose changes were discarded when data loss was accepted.
 
-    After accepted data loss, a replica that returns can have a higher generation than the data with which the group
-    continued. The replicas that the records name have every acknowledged change, so no higher generation is needed.
+    Such a replica can return with a higher generation than the data with which the group continued. Call this only if
+    no report is missing: the recorded synchronous replicas then have every acknowledged change.
     """
     highest = max((position[:1] for node, position in positions.items() if record.relies_on(node)), default=None)
     return {node: position for node, position in positions.items() if highest is None or position[:1] <= highest}
@@ -69,11 +69,10 @@ def without_discarded(record: ReplicationRecord, positions: Mapping[int, Positio
 def without_never_primary(
     record: ReplicationRecord, positions: Mapping[int, Position], policy: DurabilityPolicy
 ) -> dict[int, Position]:
-    """Return the positions without the replicas that must not become primary.
+    """Filter out the positions of replicas on `never_primary` nodes.
 
     Such a replica can be the most advanced one. But no commit has waited for it, so the others have all acknowledged
-    changes. That does not hold while a record still names it. Until then it can become primary, so that nothing is
-    lost.
+    changes. If it is still recorded as synchronous, it stays eligible, so that nothing is lost.
     """
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
@@ -93,14 +92,14 @@ def with_new_primary(
     *,
     after_loss: bool = False,
 ) -> ReplicationRecord:
-    """Return the record that is written together with the assignment that makes `primary` the owner.
+    """Return the replication record to write together with the assignment that promotes `primary`.
 
-    The new primary's first setting has the other replicas that have reported. So a record covers every change that it
-    acknowledges, from the beginning.
+    The other replicas that have reported become its synchronous standbys, so that every change that it acknowledges is
+    covered from the start.
 
-    With `after_loss`, reports were missing, and data loss was accepted. The previous records are replaced by one that
-    names only the new primary. Until the other replicas have caught up, they may lack changes that were not lost, and
-    another loss would need another decision.
+    With `after_loss`, reports were missing, and data loss was accepted. The previous durability records are replaced by
+    one that names only the new primary. Until the other replicas have caught up, another loss would need another
+    decision.
     """
     latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary}))
     alone = DurabilityRecord(primary=primary)

@@ -18,21 +18,21 @@ class ActiveSetting(LocalValue, kw_only=True):
 
     setting: CommitQuorum
     since: Position
-    """The position of the primary when this setting took effect. Later changes are acknowledged by this setting."""
+    """The primary's replication position when this synchronous replication setting took effect."""
 
 
 class PendingSetting(LocalValue, kw_only=True):
-    """A setting that was sent to the primary, and that it has not confirmed yet.
+    """A synchronous replication setting that was sent to the primary but is not confirmed yet.
 
-    Until it does, either this setting or the previous one can be active. After a reconnect to the primary, the last
-    setting sent is unknown. Then `setting` is None.
+    Meanwhile either this setting or the previous one can be active. `setting` is None if it is unknown, after a
+    reconnect.
     """
 
     setting: CommitQuorum | None = None
 
 
 class WriteRecord(LocalValue, kw_only=True):
-    """Next step: replace the record in the store, if neither it nor the assignment has changed."""
+    """Next step: write the replication record to etcd, if neither it nor the group's assignment has changed."""
 
     record: ReplicationRecord
 
@@ -53,14 +53,14 @@ class DurabilityPolicy(LocalValue, kw_only=True):
     asynchronous: frozenset[int] = frozenset()
     """The nodes for which no commit waits."""
     never_primary: frozenset[int] = frozenset()
-    """No commit waits for these nodes either. Otherwise one of them could be the only one that has a change."""
+    """Nodes that must not be promoted. They are asynchronous, or one could be the only holder of a change."""
 
     def eligible(self, nodes: Iterable[int]) -> frozenset[int]:
         """Return those of these nodes that can be synchronous standbys."""
         return frozenset(nodes) - self.asynchronous - self.never_primary
 
     def setting(self, nodes: Iterable[int]) -> CommitQuorum:
-        """Return the setting for a primary that relies on these replicas."""
+        """Return the synchronous replication setting for a primary whose standbys are `nodes`."""
         members = tuple(sorted(self.eligible(nodes)))
         return CommitQuorum(members=members, copies=max(self.required, min(self.synchronous, len(members))))
 
@@ -68,11 +68,11 @@ class DurabilityPolicy(LocalValue, kw_only=True):
 def record_for_start(
     record: ReplicationRecord, policy: DurabilityPolicy, available: Collection[int]
 ) -> ReplicationRecord:
-    """Return the record that must be in the store before the chosen primary starts. Often it is `record` itself.
+    """Return the replication record that etcd must hold before the chosen primary starts; often unchanged.
 
-    `available` are the replicas that can be expected to follow. If they are too few, the primary starts without waiting
-    for them, because they may first need a full resync from it. Its clients can then read changes that only it has. So
-    a record names the primary alone, even if the primary acknowledges nothing.
+    `available` are the replicas that can be expected to connect. If they are too few, the primary starts without
+    waiting for them, because they may first need a full resync from it. Its clients can then read changes that only it
+    has. So a durability record names the primary alone, even if the primary acknowledges nothing.
     """
     primary, setting = record.durability[-1].primary, record.durability[-1].setting
     members = [node for node in setting.members if node in available]
@@ -93,13 +93,13 @@ def next_durability_step(
     policy: DurabilityPolicy,
     needing_resync: Collection[int],
 ) -> WriteRecord | UseSetting | None:
-    """Return what the primary must do next; None if nothing, or if it must report first.
+    """Return the primary's next step in updating its synchronous standbys; None if there is nothing to do yet.
 
-    `followers` has the position of each complete replica that follows the primary. `pending` is the last setting that
-    the primary has not confirmed. As long as there is one, no record is removed.
+    `followers` has the position of each connected standby that is in sync. `pending` is the last setting that the
+    primary has not confirmed. As long as there is one, no durability record is removed.
 
-    If fewer replicas follow than the policy requires, commits block. The absent members stay in the setting, so that
-    they can still take over. Only those in `needing_resync` leave the records, because they cannot be resynced before
+    If fewer standbys are connected than the policy requires, commits block. The absent ones stay in the setting, so
+    that they can still take over. Only those in `needing_resync` are removed, because they cannot be resynced before
     that.
     """
     is_short = len(policy.eligible(followers)) < policy.required

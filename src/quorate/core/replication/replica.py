@@ -1,4 +1,4 @@
-"""Decide what each replica does while it is not the primary: follow it, seal itself, or do a full resync."""
+"""Decide what a standby replica does: follow the primary, stop accepting its changes, or fully resync."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ class ReplicaState(LocalValue):
     """What the resource host reports about the replica on this node."""
 
     number: int = 0
-    """The replica accepts no change from a primary with a smaller assignment number."""
+    """Fencing token: the replica accepts no change from a primary with a smaller assignment number."""
     data: str = ""
     adoption: int = 0
-    """The number of the adoption from which this replica's data stem."""
+    """Sequence number of the operator's data adoption that this replica's data comes from; 0 if none."""
     used_generation: int = 0
-    """The highest generation that the type has found outside the cluster when it adopted data."""
+    """The highest data generation that the resource type found elsewhere (as in an archive) during adoption."""
     position: Position = ()
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
@@ -38,55 +38,52 @@ class ReplicaState(LocalValue):
     fits: bool = True
     """False if the replica has diverged from the primary that it follows."""
     in_force: ActiveSetting | None = None
-    """The setting of the primary. None if no primary runs here."""
+    """The active synchronous replication setting; None if no primary runs on this node."""
     order: int = 0
-    """The number of the last change of the setting that the primary has confirmed."""
+    """Sequence number of the last synchronous replication setting that the primary has confirmed."""
     followers: Mapping[int, Position] = {}
     """The position of each replica that follows this primary, by node."""
     problem: str = ""
-    """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
+    """A fault of the replica that has lasted some seconds, such as a failing operation; empty if none."""
     is_not_followed: bool = False
-    """True if the last start as primary has failed because its members did not follow, or if the next one would."""
+    """True if the last promotion failed, or the next would, because the synchronous standbys do not connect."""
     details: ReplicaDetails = NO_DETAILS
     request: str = ""
     """The id of the last user request that the replica has executed."""
 
 
 class Seal(LocalValue, kw_only=True):
-    """Next step: accept nothing from a primary with a smaller number, store that on disk, and report the position."""
+    """Replica step: durably reject primaries with an assignment number below `number`, then report the position."""
 
     number: int
 
 
 class Follow(LocalValue, kw_only=True):
-    """Next step: replicate from the node `primary`."""
+    """Replica step: replicate from the node `primary`."""
 
     primary: int
     number: int
     request: ReplicaRequest | None = None
-    """With a request, the replica first stops. To get a full resync, it then reports that it has diverged."""
+    """A user's request, for which the replica first stops. For a full resync, it then reports as diverged."""
 
 
 class MarkIncomplete(LocalValue, kw_only=True):
-    """Next step: write this record, if the one in the store has not changed.
+    """Replica step: record in etcd (compare-and-swap) that this replica is out of sync.
 
-    Once the store has *confirmed* the write, the data on the disk count as incomplete and can be replaced.
+    Only after etcd has confirmed the write may the data on disk be replaced.
     """
 
     record: ReplicationRecord
 
 
 class MarkComplete(LocalValue, kw_only=True):
-    """Next step: write this record, if the one in the store has not changed.
-
-    From then on, the primary may rely on this replica.
-    """
+    """Replica step: record in etcd (compare-and-swap) that this replica is in sync, so commits may rely on it."""
 
     record: ReplicationRecord
 
 
 class Rebuild(LocalValue, kw_only=True):
-    """Next step: rebuild the replica with a full resync from the node `primary`."""
+    """Replica step: rebuild the replica with a full resync from the node `primary`."""
 
     primary: int
     number: int
@@ -94,15 +91,15 @@ class Rebuild(LocalValue, kw_only=True):
 
 
 class Open(LocalValue, kw_only=True):
-    """First step on every node: inspect the replica's data."""
+    """First replica step on every node: inspect the replica's data."""
 
 
 class Close(LocalValue, kw_only=True):
-    """Last step on a node that no longer needs a replica: stop it. Its data stay on the disk."""
+    """Last replica step on a node that no longer needs the replica: stop it, but keep its data on disk."""
 
 
 class Create(LocalValue, kw_only=True):
-    """Next step of the first owner: initialize empty data, unless the replica already has data."""
+    """Replica step on the group's first owner: initialize an empty data set, unless data exists."""
 
 
 class Promotion(LocalValue, kw_only=True):
@@ -111,7 +108,7 @@ class Promotion(LocalValue, kw_only=True):
     generation: int
     setting: CommitQuorum
     reached: Position = ()
-    """The highest position that the replica has reported. Its data can have been replaced since the last report."""
+    """The highest position that the replica has reported. Its data may have been replaced since."""
 
 
 ReplicaStep = Seal | Follow | MarkIncomplete | MarkComplete | Rebuild
@@ -131,14 +128,13 @@ def may_promote(node: int, record: ReplicationRecord, status: ReplicaStatus) -> 
 def replica_step(
     node: int, assignment: Assignment, record: ReplicationRecord, status: ReplicaStatus, *, fits: bool
 ) -> ReplicaStep | None:
-    """Return the next step of the replica on `node`, which does not run as primary; None if it has to wait.
+    """Return the next step of the standby replica on `node`; None if it has to wait.
 
-    `status` is the current status of the replica. `fits` is False if it has diverged: it has changes that the primary
-    lacks.
+    `status` is the replica's current status. `fits` is False if it has diverged from the primary.
 
-    Before a full resync, the store must record the replica as incomplete. That is written only while no durability
-    record relies on the replica, and the primary relies on no incomplete replica. So data that an acknowledged change
-    needs are never deleted.
+    Before a full resync, etcd must record the replica as out of sync. That is written only while no durability record
+    relies on the replica, and the primary relies on no such replica. So the last copy of an acknowledged change is
+    never deleted.
     """
     number = assignment.number
     if number < status.number:
@@ -148,7 +144,7 @@ def replica_step(
     if assignment.phase != "run" or assignment.owner == node or not record.data:
         return None
     if record.adoption is not None or assignment.owner in record.incomplete:
-        return None  # an operator has adopted other data, and no primary has them yet
+        return None  # an operator has adopted other data, and no primary has it yet
     if not status.complete and not record.relies_on(node):
         return Rebuild(primary=assignment.owner, number=number, adoption=adoption_number(record.data))
     if status.complete and status.data == record.data and fits:

@@ -1,1 +1,1 @@
-"""Derive timings from the configuration: takeover bounds, suspension limits and those of etcd."""
+"""Derive timings from the configuration: failover time bounds, suspension limits and etcd timeouts."""

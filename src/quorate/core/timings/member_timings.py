@@ -14,17 +14,17 @@ from quorate.core.view.cluster_view import ClusterView
 
 
 def wanted_election_ms(view: ClusterView) -> int:
-    """Return the election timeout with which each member should run."""
+    """Return the election timeout with which each etcd member should run, in milliseconds."""
     return round(1000 * PROFILES[view.cluster_spec.profile].store_election_s)
 
 
 def is_profile_changing(view: ClusterView) -> bool:
-    """Return True if the profile was changed, and the members may still need the longer lease."""
+    """Return True during a change of the timing profile, while etcd members may still use the old timings."""
     return view.cluster_spec.settled_profile not in {"", view.cluster_spec.profile}
 
 
 def outdated_members(view: ClusterView) -> list[int]:
-    """Return the nodes that are up and whose members run with the timings of another profile, in order."""
+    """Return the live nodes whose etcd members still use the timings of another profile, sorted."""
     return [node for node, found_ms in _elections_ms(view).items() if found_ms not in {0, wanted_election_ms(view)}]
 
 
@@ -39,13 +39,16 @@ def has_majority_without(view: ClusterView, node: int) -> bool:
 
 
 def must_restart(view: ClusterView, node: int) -> bool:
-    """Return True if it is the turn of this node's member to restart."""
+    """Return True if this node's etcd member is next in the rolling restart for a new timing profile."""
     all_known = not is_profile_changing(view) or all(_elections_ms(view).values())
     return outdated_members(view)[:1] == [node] and all_known and _have_lease(view) and has_majority_without(view, node)
 
 
 def is_profile_settled(view: ClusterView) -> bool:
-    """Return True if no etcd member needs a longer lease than the new profile's, and no node has a shorter one."""
+    """Return True if a change of the timing profile is complete for all etcd members and leases.
+
+    No member then has a longer election timeout than the new profile, and no node has a shorter lease.
+    """
     return _have_lease(view) and all(0 < found <= wanted_election_ms(view) for found in _elections_ms(view).values())
 
 
@@ -55,7 +58,6 @@ def _have_lease(view: ClusterView) -> bool:
 
 
 def _elections_ms(view: ClusterView) -> dict[int, int]:
-    """Return the election timeout that each voter that is up reports; 0 if it reports none."""
     statuses = {
         node: view.store_member_status(node) for node in sorted(view.authority.voters & view.authority.up().keys())
     }

@@ -12,7 +12,7 @@ from quorate.core.view.cluster_view import ClusterView
 
 
 def suspend_obstacle(view: ClusterView, group: str) -> str:
-    """Return why a group must be killed when its node's lease expires; empty if it can be suspended."""
+    """Return the reason why a group must be killed, not frozen, when its node's lease expires; empty if none."""
     if not view.groups[group].record.suspend_limit_s:
         return "suspend_limit_s is 0"
     if (level := required_level(view, group)) != "lease":
@@ -22,7 +22,7 @@ def suspend_obstacle(view: ClusterView, group: str) -> str:
 
 
 def update_suspended(view: ClusterView, node: int, report: Report) -> None:
-    """Record in the view which nodes and groups are suspended, as far as the sentinel of `node` knows."""
+    """Update the cache's sets of suspended, unreachable and lease-less nodes from the sentinel's report."""
     others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
     groups = set(report.suspended or ())
     if groups:  # a node also freezes its standby replicas
@@ -38,7 +38,7 @@ def update_suspended(view: ClusterView, node: int, report: Report) -> None:
 
 
 class SuspendLimitTracker:
-    """Tracks the suspend limits of the groups that may run on one node: those it owns or has a replica of."""
+    """Tracks how long each group that this node owns or replicates may stay frozen after lease expiry."""
 
     def __init__(self, node: int, view: ClusterView) -> None:
         self._node, self._view = node, view
@@ -46,7 +46,7 @@ class SuspendLimitTracker:
         self._incarnation: str | None = None
 
     def update(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
-        """Return the message for the sentinel if a change of the `touched` groups needs one."""
+        """Recompute the suspend limits of the `touched` groups; return a message for the sentinel if any changed."""
         has_changed, self._incarnation = incarnation != self._incarnation, incarnation
         for group in {*self._view.groups, *self._limits} if has_changed else touched:
             limit = self._limit_of(group, incarnation)

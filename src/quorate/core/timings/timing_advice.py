@@ -1,4 +1,4 @@
-"""Calculate the takeover bound, and warn if the lease is too short for the pauses that nodes have measured."""
+"""Calculate the maximum failover delay, and warn if the lease is shorter than the nodes' measured stalls."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from quorate.schema.objects import LeaseChoice
 MEMBER_START_S: Final = 1.5
 """The time that a takeover allows for the start of another etcd member, in seconds."""
 SAFETY_FACTOR: Final = 1.5
-"""The recommended lease, as a multiple of the longest pause."""
+"""The recommended lease duration, as a multiple of the longest measured stall or outage."""
 DISK_LEASE_MS: Final = 12_000
 """With this lease, a group that cannot be suspended survives a network outage of 10 s."""
 DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_group", "virtual_machine"})
 
 
 def pairs_by_distance(view: ClusterView) -> dict[Locality, tuple[tuple[int, int], ...]]:
-    """Return the pairs of nodes for each distance: same subnet, no common subnet, or different sites."""
+    """Return all pairs of nodes, grouped by locality: same subnet, different subnets, or different sites."""
     locations = locations_of(
         (known.record for _, known in sorted(view.nodes.items())), networks_without_heartbeats(view)
     )
@@ -41,10 +41,7 @@ def pairs_by_distance(view: ClusterView) -> dict[Locality, tuple[tuple[int, int]
 
 
 def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
-    """Return the timings from which the takeover bound follows.
-
-    The heartbeat interval is that of the two nodes which send heartbeats to each other least often.
-    """
+    """Return the cluster's timings with the slowest heartbeat settings that any pair of nodes uses."""
     settings = heartbeat_settings_of(cluster)
     heartbeat_intervals = [
         settings.timings(distance).pace for distance, pairs in pairs_by_distance(view).items() if pairs
@@ -101,7 +98,10 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
 
 
 def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
-    """Return the long lease and the profile's lease as choices; empty if `lease_ms` is set or the profile is `fast`."""
+    """Return the two `lease_ms` values to offer the user for a cluster with disks: a long one and the default.
+
+    The result is empty if `lease_ms` is already set or the profile is `fast`.
+    """
     if view.cluster is None or view.cluster.record.lease_ms or view.cluster.record.profile == "fast":
         return ()
     cluster = replace(view.cluster.record, settled_profile="")
@@ -118,10 +118,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
 
 
 def lease_choice_warnings(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
-    """Return a warning if the cluster has a disk resource, and `lease_ms` has not been chosen.
-
-    With `new`, warn only if that resource is the first disk.
-    """
+    """Return a warning if the cluster has a disk resource but no `lease_ms`; with `new`, only for the first disk."""
     has_disk = any(known.record.type in DISK_TYPES for known in view.resources.values())
     is_due = has_disk if new is None else new.type in DISK_TYPES and not has_disk
     if not is_due or not (choices := lease_choices(view)):

@@ -13,7 +13,7 @@ MAX_SKEW_S: Final = 1.0
 
 
 def check_clocks(measured: Measurements) -> ValidationCheck:
-    """Check the clocks. Leases do not depend on the time of day, but certificates and tokens do."""
+    """Check clock skew and NTP synchronization. Leases do not need the wall clock, but certificates and tokens do."""
     problems = [
         warning("validation_clock_not_synchronised", where=where_of(machine), machine=machine)
         for machine, facts in measured.machines.items()

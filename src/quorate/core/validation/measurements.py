@@ -1,4 +1,4 @@
-"""Define the measurements of a validation, and the helpers that build the results of checks."""
+"""The measurements that `quorate validate` collects, and helpers that build the results of its checks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from quorate.schema.validation import (
 
 
 class Measurements(LocalValue):
-    """What was measured on the machines, and between them. All mappings have the names of machines as keys."""
+    """The data that `quorate validate` has collected on and between machines. Mappings are keyed by machine name."""
 
     machines: Mapping[str, MachineFacts]
     """The data collected from each machine that has responded."""
@@ -29,7 +29,7 @@ class Measurements(LocalValue):
     names: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
     """For each machine: the addresses to which it resolves the host names of all machines."""
     paths: tuple[MeasuredPath, ...] = ()
-    """The measured paths. Empty if only one machine is checked."""
+    """The measured network paths between machines. Empty if only one machine is checked."""
     locks: Mapping[str, Mapping[str, LockTrial]] = {}
     """For each machine and shared directory: the result of its attempt to take the lock that the first machine
     holds."""
@@ -41,14 +41,13 @@ class Measurements(LocalValue):
     logins: Mapping[str, str] = {}
     """The ssh destination of each machine, such as root@n1."""
     cluster: str = ""
-    """The name of the cluster that runs on these machines. Empty: none."""
+    """The name of the cluster that runs on these machines; empty if there is none."""
     cluster_problems: tuple[Problem, ...] = ()
     """The current problems of this cluster."""
     votes: int = 0
     """The number of votes in this cluster."""
     joining: Mapping[str, tuple[Problem, ...]] = {}
-    """The machines that want to join this cluster, each with everything that would prevent this. All other machines are
-    its nodes."""
+    """The machines that are to join the cluster, each with the problems that would prevent that."""
 
     @property
     def has_only_nodes(self) -> bool:
@@ -60,13 +59,13 @@ Check: TypeAlias = Callable[[Measurements], ValidationCheck]
 
 
 def check_result(area: str, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
-    """Build the result of a check that ran."""
+    """Build the result of a validation check: failed, warning or passed, depending on `problems`."""
     result: CheckResult = "failed" if has_errors(problems) else "warning" if problems else "passed"
     return ValidationCheck(area=area, result=result, found=found, problems=tuple(problems))
 
 
 def where_of(machine: str) -> str:
-    """Return the `where` of a problem that concerns one machine."""
+    """Return the location string (`Problem.where`) for a problem on one machine."""
     return f"node.{machine}"
 
 

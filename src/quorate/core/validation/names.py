@@ -44,7 +44,6 @@ def check_names(measured: Measurements) -> ValidationCheck:
 
 
 def _duplicates(values: dict[str, str]) -> Iterable[tuple[str, list[str]]]:
-    """Return each value that several machines have, with these machines."""
     having: defaultdict[str, list[str]] = defaultdict(list)
     for machine, value in values.items():
         having[value].append(machine)
@@ -56,7 +55,6 @@ def _others(measured: Measurements, machine: str) -> list[tuple[str, str]]:
 
 
 def _resolves_wrongly(measured: Measurements, machine: str, found: Mapping[str, tuple[str, ...]]) -> bool:
-    """Return True if a machine's host name does not resolve, or only to addresses that the machine does not have."""
     facts = measured.machines[machine]
     return not set(found.get(facts.host_name, ())) & {one.address for one in facts.addresses}
 

@@ -1,7 +1,7 @@
 """Check the networks of the machines: common subnets, addresses, blocked ports, packet loss, latency and MTU.
 
-A virtual network inside each machine, such as a container bridge, has the same subnet on all machines but connects none
-of them. So a subnet in which nothing arrives is only a warning if the machines have another common network that works.
+A host-local network, such as a container bridge, has the same subnet on all machines but connects none of them. So a
+subnet that passes no traffic is only a warning if the machines share another network that works.
 """
 
 from __future__ import annotations
@@ -24,7 +24,6 @@ MAX_PACKET_LOSS: Final = 0.02
 
 
 def _subnet(address: MachineAddress) -> str:
-    """Return the subnet of an address; an empty string for a single address without a subnet."""
     interface = ipaddress.ip_interface(f"{address.address}/{address.prefix_length}")
     return str(interface.network) if interface.network.num_addresses > 1 else ""
 
@@ -47,7 +46,7 @@ def common_networks(machines: Mapping[str, MachineFacts]) -> dict[str, dict[str,
 
 
 def check_networks(measured: Measurements) -> ValidationCheck:
-    """Check the addresses of the machines, and the paths between them."""
+    """Check the IP addresses of the machines, and the connectivity between them."""
     problems = _address_problems(measured)
     if not (measured.paths or _should_have_paths(measured)):
         return check_result("networks", "the networks to other machines are not checked", problems)
@@ -67,7 +66,6 @@ def check_networks(measured: Measurements) -> ValidationCheck:
 
 
 def _should_have_paths(measured: Measurements) -> bool:
-    """Return True if packets were sent: between the nodes of one cluster, or by machines that belong to no cluster."""
     if measured.has_only_nodes:
         return len(measured.machines) > 1
     free = [machine for machine, facts in measured.machines.items() if not facts.cluster]
@@ -75,7 +73,6 @@ def _should_have_paths(measured: Measurements) -> bool:
 
 
 def _address_problems(measured: Measurements) -> list[Problem]:
-    """Return the problems of the machines' own addresses."""
     problems: list[Problem] = []
     for machine, facts in measured.machines.items():
         for one in facts.addresses:
@@ -102,10 +99,7 @@ def _works(path: MeasuredPath) -> bool:
 
 
 def _blocked_ports(measured: Measurements) -> list[Problem]:
-    """Return a problem for each network that carries nothing, and for each machine that some packets do not reach.
-
-    The nodes of a running cluster report blocked ports themselves.
-    """
+    """Skipped for the nodes of a running cluster, which report blocked ports themselves."""
     if measured.has_only_nodes:
         return []
     connected = {(path.sender, path.receiver) for path in measured.paths if _works(path)}
@@ -124,10 +118,6 @@ def _blocked_ports(measured: Measurements) -> list[Problem]:
 
 
 def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: AbstractSet[tuple[str, str]]) -> list[Problem]:
-    """Return a problem for each machine that some packets do not reach over a network.
-
-    The problem is an error if no other network connects the machines.
-    """
     senders: defaultdict[tuple[str, tuple[str, ...], bool], list[str]] = defaultdict(list)
     for path in paths:
         has_other_path = (path.sender, path.receiver) in connected
@@ -148,7 +138,6 @@ def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: Abstract
 
 
 def _quality(paths: Iterable[MeasuredPath]) -> list[Problem]:
-    """Return the problems of paths that work: packet loss, high latency, and large packets that do not arrive."""
     problems: list[Problem] = []
     limit_us = round(PROFILES["default"].store_heartbeat_s * 1e6)
     for path in paths:

@@ -1,4 +1,4 @@
-"""Propose a cluster for machines that were measured: the names of its nodes, and its networks."""
+"""Propose the node names and networks for `quorate cluster create`, from measurements of the machines."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from quorate.model.problems import Problem, Refused, error, quoted
 
 
 class ProposedNode(LocalValue):
-    """One machine of the cluster."""
+    """A machine that would become a node of the proposed cluster."""
 
     machine: str
     name: str
@@ -33,10 +33,10 @@ class ClusterProposal(LocalValue):
 def propose_cluster(
     cluster: str, measured: Measurements, networks: Mapping[str, str], client_networks: Mapping[str, str]
 ) -> ClusterProposal:
-    """Return the proposal for machines that have all responded, or raise `Refused`.
+    """Propose the nodes and networks of a new cluster. Raise `Refused` if the machines cannot form one.
 
-    `networks` and `client_networks` are the subnets that the user has chosen, by name. Without `networks`, the nodes
-    use all remaining subnets in which all machines reach each other.
+    All machines must have responded. `networks` and `client_networks` are the subnets that the user has chosen, by
+    name. Without `networks`, the nodes use all remaining subnets in which all machines reach each other.
     """
     machines = measured.machines
     problems = [
@@ -74,7 +74,7 @@ def propose_cluster(
 
 
 def _chosen(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
-    """Return the subnets that the user has named. Add a problem for each one that not all machines are in."""
+    """Append to `problems` for each given subnet that not all machines share."""
     found = {}
     for name, text in given.items():
         try:

@@ -1,4 +1,4 @@
-"""Say how many failures a cluster of these machines survives, and check the problems of a running cluster."""
+"""Validation checks for a cluster's failure tolerance, and for the current problems of a running cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,6 @@ def check_quorum(measured: Measurements) -> ValidationCheck:
 
 
 def _check_new_votes(measured: Measurements) -> ValidationCheck:
-    """Say how many lost votes the cluster survives when the new machines have joined."""
     votes = max(measured.votes, min(measured.votes + len(measured.joining), MAX_VOTERS))
     problems = [warning("validation_two_machines")] if votes == 2 else []
     now, later = ((count - 1) // 2 for count in (measured.votes, votes))
@@ -42,10 +41,7 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
 
 
 def _sites(measured: Measurements) -> list[set[str]]:
-    """Return the sets of machines that are close to each other, judging by the round-trip times.
-
-    Only the shortest round trip of a path counts, because a busy machine delays most responses.
-    """
+    """Group the machines into sites by minimum round-trip time; a busy machine would inflate the mean."""
     sites: list[set[str]] = []
     for path in (one for one in measured.paths if one.shortest_us >= 0):
         near = path.shortest_us < SAME_SITE_US

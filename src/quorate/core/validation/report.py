@@ -29,7 +29,7 @@ CHECKS: Final[tuple[Check, ...]] = (
 
 
 def build_report(measured: Measurements, at: str) -> ValidationReport:
-    """Return the report about these measurements. `at` is the time of the report."""
+    """Run all validation checks on the measurements, and return the report with the timestamp `at`."""
     checks = tuple(check(measured) for check in CHECKS)
     if not measured.machines:
         missing = (replace(one, result="not_run", found="no machine has responded", problems=()) for one in checks[1:])
@@ -59,7 +59,6 @@ def build_report(measured: Measurements, at: str) -> ValidationReport:
 
 
 def _status(checks: Iterable[ValidationCheck], where: str = "") -> ValidationStatus:
-    """Return the status of a validation, or of the machine that `where` names."""
     status = ValidationStatus.COMPLETED
     for check in checks:
         severities = {problem.severity for problem in check.problems if not where or problem.where == where}

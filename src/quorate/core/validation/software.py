@@ -80,7 +80,6 @@ def check_software(measured: Measurements) -> ValidationCheck:
 
 
 def _versions(measured: Measurements, version: Callable[[MachineFacts], str]) -> dict[str, list[str]]:
-    """Return which machines have each version of a program."""
     found: defaultdict[str, list[str]] = defaultdict(list)
     for machine, facts in measured.machines.items():
         found[version(facts) or "missing"].append(machine)
@@ -88,7 +87,6 @@ def _versions(measured: Measurements, version: Callable[[MachineFacts], str]) ->
 
 
 def _missing_programs(measured: Measurements) -> list[Problem]:
-    """Return a warning for each program that some of the machines have, and others not."""
     having: defaultdict[str, set[str]] = defaultdict(set)
     for machine, facts in measured.machines.items():
         for program in facts.programs:

@@ -1,4 +1,4 @@
-"""Check the disks on which the cluster database is or will be, and the shared storage."""
+"""Validation checks for the disks of the cluster database, and for shared storage."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ NO_DISK: Final = "it has no such disk, or is a node of a cluster"
 
 
 def _lock_problems(measured: Measurements) -> list[Problem]:
-    """Return a problem for each machine that a lock in a shared directory does not exclude."""
     found = []
     for machine, trials in measured.locks.items():
         for path, outcome in trials.items():
@@ -28,7 +27,6 @@ def _lock_problems(measured: Measurements) -> list[Problem]:
 
 
 def _path_problems(measured: Measurements) -> list[Problem]:
-    """Return a problem for each machine that has not checked a path, or that sees another disk than the cluster."""
     found = []
     for machine in sorted(measured.machines.keys() & (measured.joining or measured.machines).keys()):
         seen, where = measured.machines[machine].storage, where_of(machine)
@@ -50,7 +48,6 @@ def unused_disks(machines: Iterable[MachineFacts]) -> tuple[str, ...]:
 
 
 def _reservation_problems(measured: Measurements) -> list[Problem]:
-    """Return a problem for each disk that was not tried, and for each machine that a reservation does not keep out."""
     if measured.reservations is None:
         return []
     found: list[Problem] = []

@@ -9,8 +9,9 @@ from quorate.model.resources.clones import AT, instance_id, instance_node, store
 from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
 
 InstanceHealth = Literal["works", "starts", "failed", "absent"]
-"""*starts*: the instance is starting or restarting. *failed*: it has no restart left. *absent*: it is not running,
-is stopping, or has withdrawn because a check of its node has failed."""
+"""Health of a clone instance: `starts` includes restarts, and `failed` means that no restart is left.
+
+`absent` means not running, stopping, or not taking traffic because a node check has failed."""
 
 
 def instance_health(view: ClusterView, instance: str) -> InstanceHealth:
@@ -40,14 +41,14 @@ def instance_health(view: ClusterView, instance: str) -> InstanceHealth:
 
 
 def working_nodes(view: ClusterView, group: str) -> list[int]:
-    """Return the nodes on which an instance of the cloned group works."""
+    """Return the nodes on which the cloned group has a healthy instance."""
     return sorted(
         node for node, instance in view.instances.get(group, {}).items() if instance_health(view, instance) == "works"
     )
 
 
 def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
-    """Return why an instance that the group needs does not work on the node; None if all work.
+    """Return a reason if a clone instance that `group` depends on is not healthy on `node`; otherwise None.
 
     A lasting reason takes precedence over an instance that is only starting.
     """
@@ -66,10 +67,10 @@ def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
 
 
 def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes on which the group may run, judged by the clone instances that it needs.
+    """Return the nodes on which the clone instances that `group` depends on are healthy or expected soon.
 
-    These are the nodes on which the instances work. On its own node, the group also waits for an instance that is
-    starting. If the instances work nowhere, as after a cold start, it may wait on any node that is about to have them.
+    An instance that is only starting qualifies on the group's current owner. If no node has healthy instances, as after
+    a cold start, any node that is about to have them qualifies.
     """
     found = {node: instance_obstacle(view, group, node) for node in view.authority.up()}
     working = {node for node, why in found.items() if why is None}
@@ -87,7 +88,7 @@ def _is_coming(view: ClusterView, why: Reason | None) -> bool:
 
 
 def groups_that_need(view: ClusterView, instance: str) -> list[str]:
-    """Return the names of the groups that need this instance, and may still run on its node."""
+    """Return the names of the groups that depend on this clone instance and may still run on its node."""
     name, node = view.groups[stored_id(instance)].record.name.casefold(), instance_node(instance)
     found = []
     for spec in view.clone_dependents.values():

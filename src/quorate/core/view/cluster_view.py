@@ -63,7 +63,7 @@ _NO_CLUSTER = ClusterSpec(name="", id="")
 
 
 class _Record(LocalValue):
-    """A record from the store that is not decoded yet. A value of None means that it was deleted."""
+    """An undecoded etcd record. A value of None means that it was deleted."""
 
     key: str
     value: bytes | None
@@ -83,7 +83,7 @@ class _Record(LocalValue):
 
 
 _NESTED: Final = frozenset({keys.SPEC, "intent/"})
-"""Below these prefixes, the second part of a key says what the record is."""
+"""Key prefixes below which the second path segment determines the record type."""
 _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     keys.INTENT_NODE: lambda view, name, record: record.put(view.node_intents, int(name), NodeIntent),
     keys.SPEC_SET: lambda view, name, record: record.put(view.sets, name, GroupSetSpec),
@@ -105,7 +105,7 @@ _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     keys.FENCING: lambda view, name, record: record.put(view.fence_histories, int(name), FenceHistory),
     keys.EVICTED: lambda view, name, record: record.put(view.evicted, int(name), EvictedNode),
 }
-"""How to store the records from which nothing else is derived, by the prefix of their keys."""
+"""Update functions, by key prefix, for the records from which nothing else is derived."""
 _STATUS_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     "quorum": lambda view, node, record: record.put(view.quorum_statuses, int(node), QuorumStatus),
     "adapters": lambda view, node, record: record.put(view.adapters, int(node), AdaptersStatus),
@@ -126,7 +126,7 @@ _TOUCH_ALL: Final = frozenset(
 
 
 class ClusterView:
-    """The cache: everything that a node knows about the cluster at one position of the store."""
+    """In-memory cache of the cluster database at one etcd revision."""
 
     def __init__(self) -> None:
         self.authority = AuthorityView(frozenset())
@@ -160,15 +160,14 @@ class ClusterView:
         self.checks: dict[str, Versioned[CheckSpec]] = {}
         """The checks, by name in lower case."""
         self.check_reports: dict[str, dict[int, Versioned[CheckReport]]] = {}
-        """Each node's last result of a check, by check and node. `core.eligibility.checks` decides which are still
-        valid."""
+        """Each node's last result of each node check, by check and node. It may be stale
+        (`core.eligibility.checks`)."""
         self.fence_devices: dict[str, Versioned[FenceDevice]] = {}
         self.fence_histories: dict[int, Versioned[FenceHistory]] = {}
         self.fault_domains: Versioned[FaultDomainTree] | None = None
         self.node_intents: dict[int, Versioned[NodeIntent]] = {}
         self.groups: dict[str, Versioned[GroupSpec]] = {}
-        """All groups, and the clone instances that have an assignment. Likewise `intents`, `resources`,
-        `resources_of`."""
+        """All groups, including assigned clone instances; so do `intents`, `resources` and `resources_of`."""
         self.stored_groups: dict[str, Versioned[GroupSpec]] = {}
         self.stored_resources: dict[str, Versioned[ResourceSpec]] = {}
         """The groups and resources as configured, without clone instances."""
@@ -183,7 +182,6 @@ class ClusterView:
         self.resources: dict[str, Versioned[ResourceSpec]] = {}
         self.resources_of: dict[str, dict[str, ResourceSpec]] = {}
         self._name_counts: dict[str, int] = {}
-        """How many resources have each name, in lower case."""
         self.assignments: dict[str, Versioned[Assignment]] = {}
         self.last_assigned: Versioned[bytes] | None = None
         self.last_specified: Versioned[bytes] | None = None
@@ -195,7 +193,7 @@ class ClusterView:
         self.checkpoints: dict[tuple[str, str], Versioned[CheckpointState]] = {}
         """The states of checkpoints, by resource and checkpoint."""
         self.replication: dict[str, Versioned[ReplicationRecord]] = {}
-        """The replication record of each replicated resource: what is certain about its replicas."""
+        """Each replicated resource's record of its primary, synchronous standbys and out-of-sync replicas."""
         self.replicas: dict[str, dict[int, Versioned[ReplicaStatus]]] = {}
         """What each node reports about its replica, by resource and node."""
         self.quorum: Versioned[QuorumSpec] | None = None
@@ -210,39 +208,38 @@ class ClusterView:
         """What each node reports about its keys, by node; `QUORUM_VOTER` stands for a witness host."""
         self.witnesses: dict[str, Versioned[EnrolledWitness]] = {}
         self.unadmitted_members: frozenset[int] = frozenset()
-        """Nodes that are not admitted, but whose etcd members work. The owner of this view sets them."""
+        """Nodes that have not joined, but whose etcd members work. Set by the daemon, not read from etcd."""
         self.blocked_pairs: frozenset[tuple[int, int]] = frozenset()
-        """Pairs (receiver, sender) whose heartbeats have long been missing. The owner of this view sets them."""
+        """Pairs (receiver, sender) whose heartbeats have long been missing. Set by the daemon, not read from etcd."""
         self.suspended_nodes: frozenset[int] = frozenset()
         self.suspended_groups: frozenset[str] = frozenset()
-        """The nodes without a lease that keep their incarnation, and their frozen groups. No record says so, and no
-        decision uses them. The owner of this view sets them from the heartbeats."""
+        """Nodes whose lease has expired but may return, and their frozen groups. From heartbeats; for display only."""
         self.lapsed_nodes: frozenset[int] = frozenset()
         """The suspended nodes, and the other nodes that have no lease although their records say up."""
         self.silent_nodes: frozenset[int] = frozenset()
-        """The other nodes that are recorded as up, but whose heartbeats are missing. No proof depends on them."""
+        """Other nodes that are recorded as up, but whose heartbeats are missing. Safety does not depend on this."""
         self.stalled_daemons: tuple[int, ...] = ()
         """The other nodes whose heartbeats say that their daemon has made no progress for a long time."""
         self.ending_nodes: frozenset[int] = frozenset()
-        """The nodes that have lost their lease, and do not finish stopping their resources."""
+        """Nodes that have lost their lease and are stuck stopping their resources."""
         self.corrupt: dict[str, str] = {}
         self.readers: dict[str, str] = {}
         """For each group whose clients read from replicas: the name of the group with the replicas, in lower case."""
         self.dirty: set[str] = set()
-        """The dirty set: groups that the coordinator must re-evaluate because something changed. It clears the set."""
+        """Groups that the coordinator must re-evaluate because something changed. The coordinator clears the set."""
         self.all_dirty = True
         self._revisions: dict[str, int] = {}
         self._complete_revision = 0
-        """Stands in for the revisions of all deleted keys: a change up to this revision is a duplicate."""
+        """Replaces the revisions of deleted keys: an event up to this revision is ignored as a duplicate."""
 
     @property
     def paths(self) -> Mapping[int, Versioned[PathsStatus]]:
-        """For each node: which peers it hears on which network, as it last wrote to the store."""
+        """Each node's stored report of the peers from which it receives heartbeats, by network."""
         return self.authority.paths
 
     @property
     def position(self) -> Position:
-        """The store position up to which this view is complete."""
+        """The etcd position (revision) up to which the cache is complete."""
         return self.authority.position
 
     def group_statuses(self, group: str) -> Iterator[tuple[int, GroupStatus]]:
@@ -440,10 +437,7 @@ class ClusterView:
             self._derive_instance(instance)
 
     def _derive_instance(self, instance: str) -> None:
-        """Derive a clone instance from its stored group. Its records get the revisions of the stored ones.
-
-        Whatever the store contains, an instance never has a resource that must exist only once.
-        """
+        """Derive a clone instance's records from its group, omitting resources that must exist only once."""
         node, stored = instance_node(instance), self.stored_groups.get(stored_id(instance))
         for resource in self.resources_of.pop(instance, {}):
             self.resources.pop(resource, None)
@@ -468,7 +462,6 @@ class ClusterView:
             self.dirty.add(known.record.group)
 
     def _count_group(self, group: str) -> None:
-        """Update the group's entry in `occupancy`, which placement uses."""
         spec, assignment = self.groups.get(group), self.assignments.get(group)
         if spec is None or assignment is None:
             self.occupancy.put(group, None)
@@ -477,10 +470,6 @@ class ClusterView:
         self.occupancy.put(group, allocation_of(spec.record, self.intent(group), assignment.record, group_status))
 
     def _count_votes(self) -> None:
-        """Update which nodes vote.
-
-        The quorum resource counts as a voter that is never up by itself (rules 4 and 13).
-        """
         votes = {node: (known.record.votes, known.record.vote_pending) for node, known in self.nodes.items()}
         quorum = self.quorum_spec
         votes[QUORUM_VOTER] = (quorum.votes, quorum.vote_pending)
@@ -529,7 +518,6 @@ class ClusterView:
         return self._current_status(self.store_members, node)
 
     def _current_status(self, table: dict[int, Versioned[F]], node: int) -> F | None:
-        """Return a node's status; None if the node is not up, or has not reported in its current incarnation."""
         known, member = table.get(node), self.authority.up().get(node)
         if known is None or member is None or known.record.incarnation != member.record.incarnation:
             return None
@@ -543,10 +531,9 @@ class ClusterView:
         )
 
     def quorum_member_report(self) -> QuorumStatus | None:
-        """Return the status of the quorum resource's etcd member.
+        """Return the status of the quorum resource's etcd member; None if no node reports it.
 
-        The node that controls the quorum storage reports it. If the member runs on a witness host, any node that
-        reaches the host reports it.
+        It comes from the node that controls the quorum storage, or from any node that reaches the witness host.
         """
         if self.quorum_spec.kind != "witness":
             holder = self.quorum_holder()
@@ -563,10 +550,9 @@ class ClusterView:
         return self.authority.voters & self.able_to_vote()
 
     def able_to_vote(self) -> frozenset[int]:
-        """Return the nodes, and the quorum resource, that count as up if they have a vote.
+        """Return the nodes, and the quorum resource, that would be live etcd voters if they had a vote.
 
-        What counts is a working etcd member. An otherwise healthy node without one is left out, and a node that is
-        waiting for admission with one is included.
+        A member node whose etcd has failed is left out, and a joining node whose etcd works is included.
         """
         failing = {
             node
@@ -585,7 +571,7 @@ class ClusterView:
         return known.record if known else GroupIntent()
 
     def node_intent(self, node: int) -> NodeIntent:
-        """Return the administrator's intent for a node, for example that it is paused."""
+        """Return the desired state that an administrator has set for a node, such as paused; the default if none."""
         known = self.node_intents.get(node)
         return known.record if known else NodeIntent()
 
@@ -595,10 +581,7 @@ class ClusterView:
         return known is not None and (known.record.state, known.record.incarnation) == ("up", assignment.incarnation)
 
     def group_status(self, assignment: Assignment) -> GroupStatus | None:
-        """Return the group's status as its owner reported it under exactly this assignment (rule 14).
-
-        Return None if the owner has not reported under this assignment: the group then counts as offline.
-        """
+        """Return the group status that the owner reported for exactly this assignment; None if it has not (rule 14)."""
         known = self.facts.get((assignment.owner, assignment.group))
         if known is None:
             return None
@@ -627,7 +610,7 @@ class ClusterView:
         return companions | self.readers_of(groups) | stored
 
     def assigned_ids(self, group: str) -> list[str]:
-        """Return the ids under which a group has assignments: its own, or those of its instances, ordered by node."""
+        """Return the assignment keys of a group: its id if it is assigned, then its clone instances' ids by node."""
         instances = [instance for _, instance in sorted(self.instances.get(group, {}).items())]
         return [group, *instances] if group in self.assignments else instances
 
@@ -647,7 +630,7 @@ class ClusterView:
         return full_name(group.record.name if group is not None else spec.group, spec.name)
 
     def resource_name(self, spec: ResourceSpec) -> str:
-        """Return the name for messages and proposed commands: with the group if another resource has the same name."""
+        """Return a resource's display name, prefixed with its group if the name alone is ambiguous."""
         folded, known = spec.name.casefold(), self.resources.get(spec.id)
         is_counted = known is not None and known.record.name.casefold() == folded
         is_ambiguous = self._name_counts.get(folded, 0) > is_counted or AT in spec.id
@@ -660,10 +643,7 @@ class ClusterView:
 
 
 def _replace_entry(tables: dict[str, dict[T, V]], group: str, at: T, entry: V | None) -> None:
-    """Set an entry in a group's table, copy-on-write. None removes the entry.
-
-    The previous table stays unchanged, because copies of the view still share it.
-    """
+    """Set or (with None) remove an entry in a nested table; copy-on-write, because cache copies share it."""
     table = tables.get(group, {}).copy()
     table.pop(at, None)
     if entry is not None:

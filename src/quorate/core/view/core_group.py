@@ -16,12 +16,12 @@ def cluster_address(view: ClusterView) -> str:
 
 
 def cluster_addresses(view: ClusterView) -> tuple[str, ...]:
-    """Return all addresses of the core group."""
+    """Return all virtual IPs at which clients reach the cluster itself."""
     return _values(view, "ip_address", "address")
 
 
 def cluster_dns_names(view: ClusterView) -> tuple[str, ...]:
-    """Return all DNS names of the core group."""
+    """Return all DNS names at which clients reach the cluster itself."""
     return _values(view, "network_name", "name")
 
 

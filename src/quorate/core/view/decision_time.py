@@ -1,6 +1,6 @@
-"""Provide the time that policies use: the wall clock of the deciding node.
+"""Provide the wall-clock time for placement and failover decisions.
 
-The delays, windows and periods that administrators set depend on the wall clock. Authority never does (design §4).
+The delays, windows and periods that administrators set depend on the wall clock. Leases never do (design §4).
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class FutureTimes(MutableState):
     _met_s: dict[float, float] = {}
 
     def clamp_to_past(self, at_s: float, wall_s: float) -> float:
-        """Return the time from which a wait after the recorded time `at_s` counts. It is never after `wall_s`."""
+        """Return `at_s`, or the time at which this node first saw it if it lay in the future then."""
         if at_s <= wall_s and at_s not in self._met_s:
             return at_s
         met_s = self._met_s[at_s] = min(self._met_s.pop(at_s, wall_s), wall_s)
@@ -49,10 +49,10 @@ class DecisionTime(LocalValue):
     joining_since_s: Mapping[int, float] = {}
     """For each node: since when the deciding node has seen its join request (wall clock)."""
     future_times: FutureTimes | None = None
-    """None in explanations and forecasts, which take all recorded times as they are."""
+    """Clamps timestamps from skewed clocks; None in explanations and dry runs, which use them unchanged."""
     when: Callable[[float], str] = _no_time_text
     """Formats a wall-clock time as the end of a sentence, such as " at 22:07". Empty if the time is unknown."""
 
     def clamp_to_past(self, at_s: float) -> float:
-        """Return when a wait after the recorded time `at_s` begins: at `at_s`, unless that was in the future."""
+        """Return the stored timestamp `at_s`, or the time at which it was first seen if it lay in the future then."""
         return self.future_times.clamp_to_past(at_s, self.wall_s) if self.future_times is not None else at_s

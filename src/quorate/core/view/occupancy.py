@@ -1,8 +1,8 @@
-"""Count, for each node, the groups that should be online there, their demand for capacity, and their classes.
+"""Track each node's load for placement: its groups, their capacity demand, and their affinity classes.
 
-Placement uses these counts, which are updated incrementally. A group counts on its node, or on the node to which it
+The totals are updated incrementally. A group that should be online is allocated to its node, or to the node to which it
 moves. Until it has stopped, a moving group also uses capacity on the node that it leaves, and its anti-affinity applies
-there. A group on hold counts until it has stopped.
+there. A group on hold stays allocated until it has stopped.
 
 `Occupancy(base)` creates a copy-on-write overlay on which a batch of decisions can be tried.
 """
@@ -30,22 +30,21 @@ ENFORCED_ANTI_AFFINITY: Final[dict[SeparationLevel, str]] = {
     "fault_domain": "strict_fault_domain",
     "site": "strict_site",
 }
-"""For each separation level: the kind of class for enforced anti-affinity. It excludes all other groups of the class
-from that location, whatever their own settings."""
+"""The class kind for strict anti-affinity at each separation level. It also binds non-strict groups."""
 _WHILE_IT_RUNS = frozenset({ANTI_AFFINITY, *ENFORCED_ANTI_AFFINITY.values()})
 
 
 class NodeLoad(MutableState):
-    """Counts what one node hosts: groups, used capacity, and classes."""
+    """The load of one node: its groups, their used capacity, and their affinity classes."""
 
     hosts: set[str] = set()
-    """The groups that count on this node."""
+    """The groups that are allocated to this node."""
     leaving: set[str] = set()
     """Groups that are moving away from this node, and that may still run here in part."""
     used: dict[str, int] = {}
     """How much the groups use of each kind of capacity, by its name."""
     classes: Counter[tuple[str, str]] = field(default_factory=Counter)
-    """How many groups on this node have each class, by kind and name of the class."""
+    """The number of groups on this node in each affinity class, by (kind, class name)."""
 
     def copy(self) -> NodeLoad:
         """Return a copy of this load that may be changed."""
@@ -53,7 +52,7 @@ class NodeLoad(MutableState):
 
     @property
     def groups(self) -> int:
-        """How many groups count on this node."""
+        """The number of groups that are allocated to this node."""
         return len(self.hosts)
 
 
@@ -75,13 +74,10 @@ NO_LOAD = NodeLoad()
 
 
 class Occupancy:
-    """Counts what every node hosts."""
+    """Tracks the groups, used capacity and affinity classes of every node, for placement."""
 
     def __init__(self, base: Occupancy | None = None) -> None:
-        """Create empty counts, or a copy of `base` on which decisions can be tried.
-
-        `base` must not change while the copy is used.
-        """
+        """Create an empty tracker, or a copy-on-write overlay of `base`, which must not change meanwhile."""
         self._base = base
         self._loads: dict[int, NodeLoad] = dict(base.nodes()) if base is not None else {}
         self._own: set[int] = set()
@@ -89,17 +85,17 @@ class Occupancy:
         self._shares: dict[str, Allocation | None] = {}
 
     def clear(self) -> None:
-        """Remove all groups from the counts."""
+        """Remove the allocations of all groups."""
         self._loads.clear()
         self._own.clear()
         self._shares.clear()
 
     def load(self, node: int) -> NodeLoad:
-        """Return what a node hosts. The caller must not change the result."""
+        """Return a node's load. The caller must not modify the result."""
         return self._loads.get(node, NO_LOAD)
 
     def allocation(self, group: str) -> Allocation | None:
-        """Return on which node a group counts and what it uses there; None if it counts on no node."""
+        """Return the node and capacity that are allocated to a group; None if it has no allocation."""
         if self._base is None or group in self._shares:
             return self._shares.get(group)
         return self._base.allocation(group)
@@ -117,7 +113,7 @@ class Occupancy:
         return made
 
     def groups_on(self, node: int) -> list[str]:
-        """Return the groups that count on a node, sorted by id."""
+        """Return the ids of the groups that are allocated to a node, sorted."""
         return sorted(self.load(node).hosts)
 
     def groups_leaving(self, node: int) -> list[str]:
@@ -125,7 +121,7 @@ class Occupancy:
         return sorted(self.load(node).leaving)
 
     def put(self, group: str, allocation: Allocation | None) -> None:
-        """Count the group as `allocation` says from now on. If `allocation` is None, the group counts on no node."""
+        """Replace the group's allocation and update the node loads. None removes the allocation."""
         previous = self.allocation(group)
         if previous == allocation:
             return
@@ -156,7 +152,6 @@ class Occupancy:
                 load.classes[entry] += sign
 
     def _changing(self, node: int) -> NodeLoad:
-        """Return the node's load for a change, as a copy if the load still belongs to the base."""
         load = self._loads.get(node)
         if load is None or node not in self._own:
             load = self._loads[node] = load.copy() if load is not None else NodeLoad()
@@ -174,10 +169,7 @@ def _note(groups: set[str], group: str, sign: int) -> None:
 def allocation_of(
     spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, status: GroupStatus | None
 ) -> Allocation | None:
-    """Return on which node a group counts and what it uses there.
-
-    Return None if the group should be offline, or if it is on hold and has stopped.
-    """
+    """Return the node and capacity that a group occupies; None if it should be offline or is held and stopped."""
     if assignment is None or not wants_online(intent):
         return None
     if assignment.phase == "hold" and status is not None and status.stopped:
@@ -188,7 +180,7 @@ def allocation_of(
 
 
 def allocation_on(spec: GroupSpec, node: int, leaving: int = 0) -> Allocation:
-    """Return what the group uses on its node, and on the node that it leaves."""
+    """Build the allocation of a group on `node`, optionally while it still stops on the node `leaving`."""
     if not (spec.anti_affinity_class_names or spec.affinity_class_names or spec.spread_class_names):
         return Allocation(node, spec.demand, (), leaving)
     kinds = (

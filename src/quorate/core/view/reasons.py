@@ -1,4 +1,4 @@
-"""Format reasons, causes and proofs as sentences, with the message catalog (design §1, promise 5).
+"""Format decision reasons, assignment causes and fencing evidence as sentences, from the message catalog.
 
 A `Reason` has a code and the values for the placeholders of its message. If a newer node wrote a code that this version
 does not know, the code itself is shown.
@@ -31,7 +31,7 @@ _PAST: Final = {
     "goes": "went",
     "needs": "needed",
 }
-"""The verbs of the reasons that assignments keep, in the past tense."""
+"""Past tense of the verbs that occur in the reasons stored in assignments."""
 
 
 def reason_sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
@@ -57,19 +57,19 @@ def reason_sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> s
 
 
 def resource_state_text(state: ResourceState) -> str:
-    """Format a resource state as the text after its name, such as "is online". Say if it cannot run."""
+    """Format a resource state as a phrase that follows the resource's name, such as "is online"."""
     unable = {"cannot_here": " (it cannot run there)", "cannot_anywhere": " (it cannot run on any node)"}
     return state_phrase(shown_state(state)) + unable.get(state, "")
 
 
 def cause_sentence(cause: str) -> str:
-    """Return why an assignment was written, as text."""
+    """Return the message for the cause code of a group's assignment, such as `node_lost`."""
     found = CAUSES.get(cause)
     return found.text if found is not None else cause or "no cause is recorded"
 
 
 def proof_sentence(proof: str) -> str:
-    """Return how the cluster knows that nothing runs on a lost node any more, as text."""
+    """Return the message that says how a lost node is known to have stopped, such as by fencing."""
     found = PROOFS.get(proof)
     return found.text if found is not None else proof
 

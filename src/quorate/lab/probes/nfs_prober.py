@@ -27,7 +27,7 @@ LINE_FORMAT: Final = "{:9d}\n"
 
 
 def main(arguments: list[str]) -> None:
-    """Write until a signal arrives."""
+    """Append lines to a file on an NFS share and record each result, until SIGTERM or SIGINT."""
     parser = argparse.ArgumentParser(
         prog="quorate.lab.probes.nfs_prober", description="Write to an NFS share without a pause."
     )

@@ -55,8 +55,6 @@ class Settings:
 
 @dataclass(slots=True, eq=False)
 class _Probe:
-    """A request in flight, with its open connection."""
-
     socket: socket.socket
     sent_s: float
     is_sent: bool = False

@@ -16,13 +16,13 @@ from typing import Any, Final
 from quorate.files.mounts import all_mounts
 
 OWN_PROCESSES: Final = ("quorate.adapters.process.helper", "quorate-sandbox")
-"""Command line fragments of the processes that belong to the facilities, not to a resource."""
+"""Command line fragments of Quorate's helper processes, which are not counted as part of a resource."""
 PROGRAM_TIMEOUT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class MachineItem:
-    """One item on a machine, such as a mount. `kind` is the kind of resource handle, if one exists for it."""
+    """Something that a resource could leave behind, such as a process, an address or a mount."""
 
     kind: str
     description: str
@@ -73,7 +73,7 @@ def _units() -> Iterator[MachineItem]:
 
 
 def _lines(kind: str, *argv: str) -> Iterator[MachineItem]:
-    """Yield one item per output line of a program, or nothing if the program is missing."""
+    """Yield nothing if the program is missing."""
     try:
         done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired):

@@ -52,9 +52,9 @@ def check_on_machine(
 def run_trial_on(
     lab: Lab, target: str, properties: Mapping[str, PropertyValue], say: Callable[[str], None]
 ) -> Iterator[TypeCheck]:
-    """Check a type on the lab's first machine, and yield the result of each rule.
+    """Run the conformance test of a resource type on the lab's first machine, and yield each result.
 
-    `target` is the type's name or file. If the type exits the process, the rule being checked fails.
+    `target` is the type's name or file. If the type's code exits the process, the current check fails.
     """
     machine, rule = lab.machine(1), "the type can be loaded"
     with subprocess.Popen(

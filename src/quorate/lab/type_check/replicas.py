@@ -102,14 +102,13 @@ class Clients:
                         self._changed.notify_all()
 
     def try_commands(self) -> None:
-        """Write and read back one number while the database is healthy. Raise LabError if a command fails."""
+        """Verify the user's client commands by writing and reading back a number. Raise LabError if not."""
         number = self._write_one()
         if number not in self._read(FIRST_READ_TIMEOUT_S):
             problem = f"it does not print the number {number}, which --write has written"
             raise LabError("check_client_failed", option="--read", problem=problem)
 
     def _write_one(self) -> int:
-        """Write one number and return it. Raise LabError if the command keeps failing."""
         problem = ""
         for number in itertools.islice(self._numbers, FIRST_ATTEMPTS):
             done = self._run(f"NUMBER={number}", "timeout", str(WRITE_TIMEOUT_S), "sh", "-c", self._commands.write)
@@ -147,7 +146,7 @@ class Clients:
         return acknowledged - self._read(READY_TIMEOUT_S)
 
     def forget(self, numbers: set[int]) -> None:
-        """Exclude these numbers from later checks."""
+        """Stop tracking these acknowledged writes, so that their loss is reported only once."""
         with self._changed:
             self.acknowledged -= numbers
 
@@ -329,9 +328,9 @@ def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str])
 def inject_failures(
     trial: FaultInjector, clients: Clients, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
 ) -> tuple[TypeCheck, ...]:
-    """Inject `rounds` failures while clients write, stopping at the first fault.
+    """Inject up to `rounds` failures while clients write, and stop at the first failed check.
 
-    Return one result per kind of failure. With `may_lose`, lost acknowledged writes are only advisory.
+    Return one result per kind of failure. With `may_lose`, lost acknowledged writes are only a warning.
     """
     results: dict[str, TypeCheck] = {}
     kinds = itertools.cycle(trial.failures.items())
@@ -353,7 +352,7 @@ def inject_failures(
 def _outage(
     trial: FaultInjector, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: Clients
 ) -> str:
-    """Inject one failure. Return why clients cannot write afterwards, or "". Raises LabError."""
+    """Inject one failure. Return "" if clients can write afterwards, or else the reason. Raises LabError."""
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
     with failure():
         if not clients.can_write():

@@ -61,7 +61,7 @@ class TrialRequest(Value, frozen=True, kw_only=True):
 
 
 class TrialEvent(Value, frozen=True, kw_only=True):
-    """Reports the start or the result of a rule's check."""
+    """A progress message of the conformance test: a check has started, or has a result."""
 
     begins: str = ""
     result: TypeCheck | None = None
@@ -76,7 +76,7 @@ class RuleViolation(Exception):
 
 
 class NotApplicable(Exception):
-    """Raised if a rule does not apply to this type, because it has no program."""
+    """Raised to skip a conformance check that does not apply to the resource type."""
 
 
 class Trial:
@@ -262,7 +262,7 @@ class Trial:
         _signal([part.pid for part in take_snapshot() - self._before], signal.SIGKILL)
 
     async def _new(self, properties: Mapping[str, PropertyValue] | None = None) -> ResourceType:
-        """Return a new instance of the type, as a new resource host would create it."""
+        """Return a fresh instance of the type, as a new resource host would create it."""
         if self._context is not None:
             self._context.has_lease = False
             self._context.address_table.close()
@@ -309,7 +309,6 @@ class Trial:
 
     @contextlib.asynccontextmanager
     async def _online(self) -> AsyncIterator[tuple[ResourceType, list[int]]]:
-        """Run a resource, and yield it with the PIDs of its processes."""
         resource = await self._new()
         await self._come_online(resource)
         yield resource, [part.pid for part in take_snapshot() - self._before if part.kind == "process"]
@@ -325,7 +324,7 @@ class Trial:
             await self._context.addresses.remove_all()
 
     async def _left(self) -> list[MachineItem]:
-        """Return what is new on the machine, after giving the kernel a moment to clean up."""
+        """Gives the kernel a moment to clean up first."""
         await _until(lambda: take_snapshot() <= self._before)
         return sorted(take_snapshot() - self._before)
 
@@ -374,7 +373,7 @@ async def _until(holds: Callable[[], bool]) -> bool:
 async def run_trial(
     kind: type[ResourceType], properties: Mapping[str, PropertyValue], report: Callable[[TrialEvent], object]
 ) -> None:
-    """Check every rule, and pass the results to `report`. Stop early if the resource cannot start."""
+    """Run all conformance checks of a resource type, and report each. Stop if the resource cannot start."""
     launcher = Launcher()
     trial = Trial(kind, properties, launcher)
     refreshing = start_task(trial.refresh_addresses(), "addresses")
@@ -431,7 +430,7 @@ def _prepare_machine() -> None:
 
 
 def main() -> None:
-    """Test the type named in the arguments."""
+    """Run the conformance test of the resource type that the command line names."""
     results_fd = os.dup(1)
     os.dup2(2, 1)  # keep the type's output out of the result stream
     _prepare_machine()

@@ -1,4 +1,4 @@
-"""A fake one-node cluster without a store, which serves the programs of the resource under test."""
+"""An in-memory fake of the API that a resource's programs call, for the conformance test of a type."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ STORED_PREFIXES: Final = (f"{KEYS_PATH}/", "/v1/locks", "/v1/node-attributes/")
 
 
 class TrialCluster:
-    """Holds what the programs of one resource report and store."""
+    """A fake one-node cluster that serves the API calls of the programs of the resource under test."""
 
     def __init__(self, properties: Mapping[str, PropertyValue]) -> None:
         self.reports = ProgramReports()
@@ -84,7 +84,6 @@ class TrialCluster:
 
 
 def _one_node() -> ClusterView:
-    """Return the view of a cluster with one node that is up."""
     view = ClusterView()
     records: dict[str, Value] = {
         f"{keys.SPEC_NODE}1": NodeSpec(node=1, name=NODE),

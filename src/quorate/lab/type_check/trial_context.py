@@ -1,4 +1,4 @@
-"""Gives a resource type on a lab machine the same facilities as a resource host."""
+"""The SDK `Context` for the conformance test of a resource type on a lab machine."""
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
 
@@ -27,7 +27,7 @@ from quorate.sdk.memory import RecordingContext
 
 
 class LabContext(RecordingContext):
-    """A resource type's context with real facilities, but without a cluster."""
+    """An SDK `Context` that manages real processes, addresses and mounts, but has a fake cluster."""
 
     name = "trial"
     node = NODE

@@ -1,1 +1,1 @@
-"""Defines the values of backups and checkpoints."""
+"""Data types for backups and checkpoints."""

@@ -23,7 +23,7 @@ class ScryptParameters(Value, frozen=True, kw_only=True):
 
 
 class BackupManifest(Value, frozen=True, kw_only=True):
-    """The description of a backup."""
+    """The metadata of a backup of the cluster database."""
 
     format: int
     cluster_id: str
@@ -51,7 +51,7 @@ class BackupManifest(Value, frozen=True, kw_only=True):
 
 
 class BackupRequest(Value, frozen=True, kw_only=True):
-    """A backup request, which says how to treat secrets. The passphrase itself is never sent."""
+    """A request to back up the cluster database, optionally with encrypted secrets. The passphrase is never sent."""
 
     pass_phrase: ScryptParameters | None = None
     """The parameters with which `key` was derived from the passphrase. None: the backup has no secrets."""
@@ -59,16 +59,16 @@ class BackupRequest(Value, frozen=True, kw_only=True):
 
 
 class BackupEntry(Value, frozen=True, kw_only=True):
-    """One key, relative to the cluster's prefix, with its stored value."""
+    """One key of the cluster database in a backup, relative to the cluster's prefix, with its value."""
 
     key: str
     value: bytes
 
 
 class BackupStatus(Value, frozen=True, kw_only=True):
-    """The state of scheduled backups: the last backup that was made, and the failures since then.
+    """The state of scheduled backups: the last successful backup, and the failures since then.
 
-    The times in seconds are wall times, which are used for the schedule, but never for authority.
+    Times in seconds are wall-clock times. They are used only for scheduling, never for leases.
     """
 
     tried_at_s: float = 0.0
@@ -88,14 +88,14 @@ class BackupStatus(Value, frozen=True, kw_only=True):
 
 
 class Backup(Value, frozen=True, kw_only=True):
-    """A whole backup. `entries` are sorted by key."""
+    """A parsed backup of the cluster database: its manifest, and its entries sorted by key."""
 
     manifest: BackupManifest
     entries: tuple[BackupEntry, ...]
 
 
 class BackupArchive(Value, frozen=True, kw_only=True):
-    """A backup in the form in which it is sent: its manifest, and the bytes of the archive."""
+    """A serialized backup for transfer: its manifest, and the bytes of the archive."""
 
     manifest: BackupManifest
     archive: bytes

@@ -1,6 +1,6 @@
-"""Values of checkpoints: files that are replicated with a resource between nodes (behaviours 02 §9.2).
+"""Data types for checkpoints: files of a resource that are saved in the store and restored on its next node.
 
-`node.tasks.checkpoints` saves and restores them.
+`node.tasks.checkpoints` saves and restores them (behaviours 02 §9.2).
 """
 
 from __future__ import annotations
@@ -10,12 +10,12 @@ from typing import Final, Literal
 from quorate.model.base import Value
 
 CHUNK_BYTES: Final = 1 << 20
-"""Maximum part of a checkpoint in one store key. It is below the size limit of a transaction."""
+"""The maximum size of one checkpoint chunk in the store. It is below the size limit of a transaction."""
 MAX_CHECKPOINT_KIB: Final = 16 << 10
 
 
 class Checkpoint(Value, frozen=True, kw_only=True):
-    """A file or directory of a resource. `path` is absolute, and the same on every node."""
+    """A file or directory that is replicated with a resource. `path` is absolute, and the same on every node."""
 
     id: str
     path: str
@@ -24,10 +24,9 @@ class Checkpoint(Value, frozen=True, kw_only=True):
 
 
 class CheckpointState(Value, frozen=True, kw_only=True):
-    """The state of one checkpoint's stored content.
+    """The metadata of a checkpoint's content in the store.
 
-    New content is written to the other `slot`, so that the previous content stays intact. Updating this record then
-    commits it.
+    Saving is double-buffered: new content is written to the inactive `slot`, and updating this record commits it.
     """
 
     slot: Literal["a", "b"] = "a"
@@ -43,7 +42,7 @@ class CheckpointState(Value, frozen=True, kw_only=True):
     at: str = ""
     node: int = 0
     problem: str = ""
-    """Why the current files on the owner's disk are not saved."""
+    """Why the current files could not be saved; empty if there is no error."""
     needed_limit_kib: int = 0
     """If the current files are too large: a sufficient `checkpoint_limit_kib`. It is a power of two, so it rarely
     changes while they grow."""

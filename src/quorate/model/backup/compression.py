@@ -8,7 +8,7 @@ from quorate.model.base import CorruptData
 
 
 def decompress(data: bytes, max_bytes: int, where: str) -> bytes:
-    """Decompress zlib data. Raise CorruptData if they are truncated, corrupt or expand beyond `max_bytes`."""
+    """Decompress zlib data. Raise CorruptData if it is truncated, corrupt or expands beyond `max_bytes`."""
     unpacking = zlib.decompressobj()
     try:
         plain = unpacking.decompress(data, max_bytes + 1)

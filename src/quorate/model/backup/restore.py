@@ -9,7 +9,7 @@ from quorate.model.problems import Problem
 
 
 class RestoreRequest(Value, frozen=True, kw_only=True):
-    """A request to restore a backup. If the cluster and the backup differ, the cluster gets the value of the backup."""
+    """A request to restore the cluster's configuration from a backup, overwriting whatever differs."""
 
     archive: bytes
     preview: bool = False
@@ -23,7 +23,7 @@ class RestoreRequest(Value, frozen=True, kw_only=True):
     key: str = ""
     """The key derived from the backup's passphrase. If it is empty, secrets are not restored."""
     map_nodes: dict[str, str] = {}
-    """The names of nodes in the backup, each with the name of the node that replaces it now."""
+    """Maps the name of a node in the backup to the name of the current node that replaces it."""
 
 
 class RestoreItem(Value, frozen=True, kw_only=True):
@@ -60,7 +60,7 @@ class RestoreResult(Value, frozen=True, kw_only=True):
     preview: bool
     items: tuple[RestoreItem, ...] = ()
     left_offline: tuple[str, ...] = ()
-    """The changed groups, which stay offline until somebody brings them online."""
+    """The changed groups, which stay offline until an administrator starts them."""
     parts: int = 0
     """The number of transactions that the restore needed."""
     problems: tuple[Problem, ...] = ()

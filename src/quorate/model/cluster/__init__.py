@@ -1,1 +1,1 @@
-"""Values for the cluster and its nodes: membership, networks, fencing, checks and drills."""
+"""Data types for the cluster and its nodes: membership, networks, fencing, checks and drills."""

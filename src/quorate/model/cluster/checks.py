@@ -23,12 +23,12 @@ RANGES: Final = {
 """Minimum and maximum of each numeric setting of a check."""
 
 CheckState = Literal["passed", "failed", "recovering"]
-"""*recovering*: the check passes again, but not yet for long enough. The node keeps its groups, but other nodes are
-preferred for new ones."""
+"""The state of a node check. *recovering*: it passes again, but not yet for long enough; the node keeps its groups,
+but other nodes are preferred for new ones."""
 
 
 class CheckSpec(Value, frozen=True, kw_only=True):
-    """The specification of a check."""
+    """The configuration of a node check: a test that every node runs on itself, such as pinging the gateway."""
 
     name: str
     description: str = ""
@@ -45,15 +45,15 @@ class CheckSpec(Value, frozen=True, kw_only=True):
 
 
 class CheckReport(Value, frozen=True, kw_only=True):
-    """What one node reports about one check. It is valid for one incarnation, and until the check is changed."""
+    """One node's result for one node check. It is valid until the node restarts or the check is reconfigured."""
 
     incarnation: str
     state: CheckState
     problem: str = ""
     """The error with which the check failed. Empty if it passed."""
     tried_at_revision: int = 0
-    """The store revision that the node had seen before a successful attempt, which is thus newer than all results up
-    to it. 0 if an attempt has failed since."""
+    """The store revision that the node had read before its last successful probe, which shows that the probe is
+    newer than all results up to that revision. 0 if a probe has failed since."""
     failing_since_revision: int = 0
     """The store revision that the node had seen when the check started failing. 0 if it passed."""
     at_s: float = 0.0
@@ -61,19 +61,19 @@ class CheckReport(Value, frozen=True, kw_only=True):
 
 
 class PingCheck(LocalValue):
-    """Passes if an IP address replies to a ping."""
+    """A node check that passes if an IP address replies to a ping."""
 
     address: str
 
 
 class LinkCheck(LocalValue):
-    """The check succeeds if a network interface is up and has a carrier."""
+    """A node check that passes if a network interface is up and has a carrier."""
 
     interface: str
 
 
 class FreeSpaceCheck(LocalValue):
-    """Passes if a directory's file system has at least this much space for unprivileged users."""
+    """A node check that passes if a directory's file system has this much space free for unprivileged users."""
 
     directory: str
     percent: int = 0

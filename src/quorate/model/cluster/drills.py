@@ -30,7 +30,7 @@ class DrilledGroup(Value, frozen=True, kw_only=True):
 
 
 class Drill(Value, frozen=True, kw_only=True):
-    """One drill and its result. All times are wall times in seconds, by the coordinator's clock."""
+    """A failover drill (a deliberately injected failure) and its result. Times are the coordinator's Unix times."""
 
     id: str
     """The ID of the change that requested the drill."""

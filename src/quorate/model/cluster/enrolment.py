@@ -17,7 +17,7 @@ ADD_EVICT_DELAY: Final = "add_evict_delay"
 
 
 class EnrolmentRequest(Value, frozen=True, kw_only=True):
-    """The request of a machine to become a node."""
+    """A machine's request to join the cluster as a new node, authenticated by a join token."""
 
     secret: str
     """The secret of the token, in hexadecimal."""
@@ -50,7 +50,7 @@ class Credentials(Value, frozen=True, kw_only=True):
 
 
 class EnrolmentResponse(Value, frozen=True, kw_only=True):
-    """The response to a machine that has become node `node`. A repeated request gets the same number."""
+    """The response to a successful join: the new node's number, the cluster's configuration and its credentials."""
 
     node: int
     cluster: ClusterSpec
@@ -77,17 +77,14 @@ class TokenRecord(Value, frozen=True, kw_only=True):
     revoked_at: str = ""
     """The time at which the token was revoked, so that no machine can join with it. Empty if it was not revoked."""
     keys_number: int = 0
-    """The number of the shared keys when the token was created."""
+    """The generation of the cluster's shared keys when the token was created."""
     credential: str = ""
     """The author's password or certificate. An unused token is valid only as long as that is. Empty if root created
     the token on a node."""
 
 
 class AuditRecord(Value, frozen=True, kw_only=True):
-    """The record of one change: who made it, when and why.
-
-    The record is written in the same transaction as the change.
-    """
+    """The audit log entry of one change: who made it, when and why. It is written in the change's transaction."""
 
     at: str
     author: str

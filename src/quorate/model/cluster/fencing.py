@@ -35,10 +35,9 @@ def is_agent(name: str) -> bool:
 
 
 def confirms_too_early(name: str, value: str) -> bool:
-    """Return True if this parameter lets an agent confirm a reboot while the machine still runs.
+    """Return True for the fence agent parameter `method=cycle`, which can report success while the node still runs.
 
-    With `method=cycle`, an agent only sends the command. Otherwise it waits until the device reports that the power is
-    off.
+    With it, an agent only sends the reboot command. Otherwise it waits until the device reports that the power is off.
     """
     return name == "method" and value.strip('" ').lower() == "cycle"
 
@@ -80,6 +79,6 @@ class FenceAttempt(Value, frozen=True, kw_only=True):
 
 
 class FenceHistory(Value, frozen=True, kw_only=True):
-    """The newest calls of fence agents for one node, the oldest first."""
+    """The most recent fencing attempts against one node, oldest first."""
 
     attempts: tuple[FenceAttempt, ...] = ()

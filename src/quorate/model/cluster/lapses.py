@@ -1,4 +1,4 @@
-"""A node's reports of times in which it had no lease or stalled (design §4 rule 15).
+"""A node's reports of periods in which it had no lease or stalled (design §4 rule 15).
 
 They are informational only, and appear in incidents, availability reports and advice. Durations are measured on the
 reporting node's clock.
@@ -15,18 +15,18 @@ PAUSES_KEPT_S: Final = 30 * 86_400.0
 
 
 class Resumption(Value, frozen=True, kw_only=True):
-    """A period without a lease, after which the node resumed."""
+    """A node's report of a period without a lease, written after it has regained one."""
 
     at_s: float
     """The wall time at which the node resumed. It also distinguishes the suspensions of one node."""
     ago_ms: int
-    """The time from then until the node sent this report."""
+    """The time from the node's resumption until it sent this report."""
     suspended_ms: int
     """Time from lease expiry until the node resumed."""
     since_heard_ms: int = 0
     """The time from the last heartbeat of another node until the node resumed; 0 if any packets still arrived."""
     silent_ms: int = 0
-    """The time in which the node heard no other node; 0 if it heard one all the time, or if none came back."""
+    """How long the node received no heartbeats; 0 if they never stopped, or if no other node came back."""
     frozen: tuple[str, ...] = ()
     """The ids of this node's groups that were frozen and have resumed."""
     killed: tuple[str, ...] = ()
@@ -36,16 +36,16 @@ class Resumption(Value, frozen=True, kw_only=True):
 
 
 class Pause(Value, frozen=True, kw_only=True):
-    """A period in which a node stalled, or heard no other node."""
+    """A period in which a node stalled, or received no heartbeats from any other node."""
 
     kind: Literal["stall", "silence"]
     at_s: float
-    """The wall time of its end."""
+    """The wall-clock time at which the pause ended."""
     length_ms: int
 
 
 class LapsesStatus(Value, frozen=True, kw_only=True):
-    """The last suspension of a node, and its longest pauses within `PAUSES_KEPT_S`."""
+    """A node's status record of its last lease expiry, and of its longest recent stalls and network outages."""
 
     resumption: Resumption | None = None
     pauses: tuple[Pause, ...] = ()

@@ -26,9 +26,9 @@ class CoordinatorRecord(Value, frozen=True, kw_only=True):
 
 
 class FormingRecord(Value, frozen=True, kw_only=True):
-    """The last time that the cluster was formed.
+    """When the cluster was last formed, and which nodes were expected then.
 
-    A cold start uses this record for the start order only (behaviours 03 §12).
+    After a cold start, this only affects the start order of groups (behaviours 03 §12).
     """
 
     epoch: int
@@ -37,14 +37,13 @@ class FormingRecord(Value, frozen=True, kw_only=True):
     expected_nodes: tuple[int, ...] = ()
     """The nodes that are expected to return, because they were up before, or all nodes had left cleanly."""
     machine_kept_running: bool = False
-    """True if the machine of the forming node had not restarted since the node was up. In this case, the node had lost
-    only its authority."""
+    """True if the forming node's machine had not rebooted since the node was last up, so it had only lost its lease."""
 
 
 class Attestation(Value, frozen=True, kw_only=True):
-    """An operator's or fence device's statement that a suspected node is off (rule 10).
+    """An operator's or fence device's confirmation that a node suspected of failure is powered off (rule 10).
 
-    It is valid only together with the suspicion. A live node clears the suspicion, and with it the statement.
+    It is stored inside the suspicion record, so a live node that clears the suspicion also clears this.
     """
 
     kind: AttestationKind
@@ -56,7 +55,7 @@ class Attestation(Value, frozen=True, kw_only=True):
 
 
 class SuspicionRecord(Value, frozen=True, kw_only=True):
-    """The suspicion that a node has failed. A node that is alive clears the suspicion."""
+    """The record that a node's heartbeats are missing. If the node is alive, it clears the record."""
 
     id: str
     author: int
@@ -70,7 +69,7 @@ class SuspicionRecord(Value, frozen=True, kw_only=True):
 
 
 class MemberRecord(Value, frozen=True, kw_only=True):
-    """A node's membership, and how its last incarnation ended."""
+    """A node's membership record: whether it is up or down and, if down, the evidence that it has stopped."""
 
     node: int
     state: MemberState
@@ -93,13 +92,12 @@ class MemberRecord(Value, frozen=True, kw_only=True):
 
 
 class NodeFailures(Value, frozen=True, kw_only=True):
-    """The failures of a node that coordinators have counted (behaviours 02 §6)."""
+    """The recent failures of a node, counted for its quarantine and the expulsion limit (behaviours 02 §6)."""
 
     last_counted: str = ""
     """The last incarnation whose end was counted."""
     failures: tuple[float, ...] = ()
-    """The wall times of the failures by the coordinator's clock, in seconds. These times are used for the quarantine,
-    but never for authority."""
+    """The Unix times of the failures, by the coordinator's clock. Used for the quarantine, never for leases."""
     expulsions: tuple[float, ...] = ()
     """The wall times of the failures after which the node did not return immediately
     (`core.membership.expulsion_limit`)."""
@@ -113,7 +111,7 @@ class WatchdogStatus(Value, frozen=True, kw_only=True):
 
 
 class JoinRequest(Value, frozen=True, kw_only=True):
-    """The request of a node to be admitted with a new incarnation."""
+    """A node's request to be admitted as an active member, after each start or loss of membership."""
 
     node: int
     incarnation: str

@@ -1,6 +1,6 @@
-"""Specs and intents of nodes and of the cluster (design §5, behaviours 05 §1 and §2).
+"""The configuration (spec) and desired state (intent) of nodes and of the cluster.
 
-`model.common_properties` describes the settable fields.
+`model.common_properties` describes the settable fields (design §5, behaviours 05 §1 and §2).
 """
 
 from __future__ import annotations
@@ -52,12 +52,12 @@ class NodeSpec(Value, frozen=True, kw_only=True):
 
     @property
     def quorum_client_port(self) -> int:
-        """Return the port for clients of the quorum resource's member while this node runs it (7412 by default)."""
+        """The client port of the quorum resource's etcd member, when this node hosts it (7412 by default)."""
         return self.client_port + 10
 
     @property
     def quorum_peer_port(self) -> int:
-        """Return the port for peers of the quorum resource's member while this node runs it (7413 by default)."""
+        """The peer port of the quorum resource's etcd member, when this node hosts it (7413 by default)."""
         return self.peer_port + 10
 
 
@@ -78,8 +78,8 @@ class EvictedNode(Value, frozen=True, kw_only=True):
     name: str
     at: str
     at_s: float
-    """The wall time of the eviction, in seconds. This time is used for the delay after an eviction (behaviours 02
-    §5.1), but never for authority."""
+    """The Unix time of the eviction. Used for the join delay after an eviction (behaviours 02 §5.1), never for
+    leases."""
     author: str = ""
     reason: str = ""
     public_key: str = ""
@@ -99,7 +99,7 @@ class UpgradeRequest(Value, frozen=True, kw_only=True):
 
 
 class NodeIntent(Value, frozen=True, kw_only=True):
-    """What administrators have requested for a node."""
+    """The desired state of a node: administrators' requests to pause, drain, stop, upgrade or evict it."""
 
     paused: bool = False
     drain: str = ""
@@ -125,7 +125,7 @@ class NodeIntent(Value, frozen=True, kw_only=True):
 
 
 class ClusterIntent(Value, frozen=True, kw_only=True):
-    """What administrators have requested for the whole cluster."""
+    """The desired state of the whole cluster: whether it is in maintenance mode."""
 
     maintenance: Maintenance | None = None
 
@@ -144,7 +144,7 @@ ProfileName = Literal["default", "fast", "wide"]
 
 
 class ClusterSpec(Value, frozen=True, kw_only=True):
-    """The spec of the cluster. `common_properties.cluster` describes the settable properties."""
+    """The cluster-wide configuration. `common_properties.cluster` describes the settable properties."""
 
     name: str
     id: str

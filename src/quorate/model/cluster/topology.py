@@ -16,13 +16,13 @@ NetworkState = Literal["unknown", "unavailable", "down", "partitioned", "up"]
 InterfaceState = Literal["unknown", "unavailable", "failed", "unreachable", "up"]
 
 ROLES: Final[tuple[NetworkRole, ...]] = ("none", "cluster", "client", "both")
-"""The roles in the order of their numbers in WSFC, from 0 to 3 (behaviours 01 §5.1)."""
+"""Network roles, indexed by their numeric values in Windows Server Failover Clustering (behaviours 01 §5.1)."""
 
 NETWORK_STATES: Final[tuple[NetworkState, ...]] = ("unavailable", "down", "partitioned", "up")
-"""The states in the order of their numbers in WSFC, from 0 to 3. The number of unknown is -1 (behaviours 01 §5.3)."""
+"""Network states, indexed by their numeric values in Windows failover clusters; unknown is -1 (behaviours 01 §5.3)."""
 
 INTERFACE_STATES: Final[tuple[InterfaceState, ...]] = ("unavailable", "failed", "unreachable", "up")
-"""The states in the order of their numbers in WSFC, from 0 to 3. The number of unknown is -1 (behaviours 01 §5.4)."""
+"""Interface states, indexed by their numbers in Windows failover clusters; unknown is -1 (behaviours 01 §5.4)."""
 
 DEFAULT_METRIC: Final = 100
 MAX_METRIC: Final = 0x0FFFFFFF
@@ -43,25 +43,19 @@ class NetworkSpec(Value, frozen=True, kw_only=True):
 
     @property
     def carries_heartbeats(self) -> bool:
-        """Return True if nodes send heartbeats on this network.
-
-        On networks with the role none or client, nodes never send heartbeats (behaviours 01 §5.1).
-        """
+        """True if the network's role allows cluster traffic, and thus heartbeats (behaviours 01 §5.1)."""
         return self.role in {"cluster", "both"}
 
     @property
     def effective_metric(self) -> int:
-        """Return the metric that the cluster uses for this network.
-
-        An automatic metric prefers networks without clients.
-        """
+        """The network's routing metric (lower is preferred). An automatic metric prefers cluster-only networks."""
         if not self.auto_metric:
             return self.metric
         return DEFAULT_METRIC - 10 if self.role == "cluster" else DEFAULT_METRIC
 
 
 class AdapterStatus(Value, frozen=True, kw_only=True):
-    """One network card of a node. `addresses` have prefix lengths. Addresses that belong to groups are left out."""
+    """One network adapter of a node. `addresses` are in CIDR notation, and exclude the groups' virtual IPs."""
 
     name: str
     hardware_address: str = ""
@@ -84,7 +78,7 @@ class AdaptersStatus(Value, frozen=True, kw_only=True):
 
 
 class PathsStatus(Value, frozen=True, kw_only=True):
-    """A node's report about the nodes whose heartbeats it receives: the node numbers by the id of the network."""
+    """A node's connectivity report: the nodes whose heartbeats it receives, by network id."""
 
     node: int
     incarnation: str

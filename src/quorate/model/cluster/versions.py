@@ -18,9 +18,9 @@ LOWEST_RELEASE: Final = 3
 
 
 class Software(Value, frozen=True, kw_only=True):
-    """The software of a node. `release` is NodeHighestVersion in WSFC, and `lowest_release` is NodeLowestVersion.
+    """The software versions that a node reports. It is compatible with releases `lowest_release` to `release`.
 
-    A node that has not reported its software counts as one with version 1.0.0.
+    The defaults describe version 1.0.0, and apply to a node that has not reported.
     """
 
     version: str = ""

@@ -1,4 +1,4 @@
-"""Defines the common properties of every class of objects: names, limits and descriptions (behaviours 05)."""
+"""The built-in properties of clusters, nodes, groups, resources and networks, with their limits (behaviours 05)."""
 
 from __future__ import annotations
 
@@ -21,4 +21,4 @@ __all__ = [
 CLASSES: Final[dict[str, PropertyClass]] = {
     kind.name: kind for kind in (CLUSTER, NODE, GROUP, SET, RESOURCE, RESOURCE_TYPE, NETWORK, INTERFACE)
 }
-"""The common properties of each class, by the name of the class."""
+"""The built-in properties of each kind of cluster object, by the name of the kind."""

@@ -1,4 +1,4 @@
-"""Helpers for defining common properties."""
+"""Helpers for defining the built-in ("common") properties of cluster objects."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from quorate.model.resources.resource_type import NEVER_MS
 
 
 class PropertyClass(LocalValue):
-    """The settable and read-only common properties of one class of objects.
+    """The settable and read-only properties of one kind of cluster object, such as a node or a group.
 
-    The names in `settable` are field names of the record. The values of `read_only` are derived from other records.
+    The names in `settable` are field names of the object's record. `read_only` values are derived from other records.
     """
 
     name: str
@@ -42,9 +42,10 @@ def settable_property(
     set_by_type: bool = False,
     named: Mapping[int, str] | None = None,
 ) -> PropertyDefinition:
-    """Define a settable property, with the type and default of the record's field.
+    """Define a settable property, with the type and default of the field `name` in the class `record`.
 
-    With `set_by_type`, the default comes from the resource type instead. `alias` is the name in WSFC.
+    With `set_by_type`, the default comes from the resource type instead. `alias` is the property's name in Windows
+    Server Failover Clustering (WSFC).
     """
     annotation, field = types_and_defaults(record)[name]
     kind, default = _kind_and_default(field)
@@ -65,7 +66,6 @@ def settable_property(
 
 
 def _kind_and_default(field: object) -> tuple[PropertyKind, PropertyValue]:
-    """Return a property's kind, and its default in user-facing form."""
     match field:
         case None:
             return PropertyKind.INTEGER, NEVER_MS

@@ -1,4 +1,4 @@
-"""Defines the common properties of the cluster (behaviours 05 §1). `ClusterSpec` has their types and defaults."""
+"""The built-in properties of the cluster (behaviours 05 §1). `ClusterSpec` has their types and defaults."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ ADDRESS: Final = PropertyDefinition(
     default="",
     words="address at which clients reach the cluster; it moves between the nodes",
 )
-"""The cluster's own address. It is stored in a resource of the core group, not in the cluster's record."""
+"""The cluster's virtual IP. It is stored in a resource of the core group, not in the cluster's record."""
 
 CLUSTER: Final = PropertyClass(
     "cluster",

@@ -1,7 +1,4 @@
-"""Defines the common properties of networks and network interfaces (behaviours 05 §6 and §7).
-
-`NetworkSpec` has the types and defaults of these properties.
-"""
+"""The built-in properties of networks and network interfaces (behaviours 05 §6, §7), based on `NetworkSpec`."""
 
 from __future__ import annotations
 

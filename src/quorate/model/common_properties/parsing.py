@@ -27,7 +27,7 @@ _WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
 
 
 def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> PropertyDefinition | None:
-    """Find a property by its name or WSFC name, ignoring case and treating `-` as `_`."""
+    """Find a property by its name or its Windows failover cluster alias, ignoring case and treating `-` as `_`."""
     folded = name.casefold().replace("-", "_")
     return next((d for d in definitions if folded in (d.name, d.reference_alias.casefold()) and folded), None)
 
@@ -35,9 +35,9 @@ def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> Prope
 def parse_common(
     kind: PropertyClass, given: Mapping[str, PropertyValue], where: str
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
-    """Validate the given values. Return them under their canonical names, with all problems.
+    """Validate user-supplied property values. Return them under their canonical names, with all problems.
 
-    None stands for the default. A choice may also be given by its WSFC number.
+    None selects the default. A choice may also be given by its numeric value in Windows failover clusters.
     """
     if too_many := too_many_given(given, len(kind.settable), kind.name, where):
         return {}, [too_many]
@@ -87,7 +87,7 @@ def values_of(record: Value, definitions: tuple[PropertyDefinition, ...]) -> dic
 
 
 def record_problems(kind: PropertyClass, record: Value, definitions: tuple[PropertyDefinition, ...]) -> list[Problem]:
-    """Validate these properties of a record from another source. Default values are always valid."""
+    """Validate the given properties of an existing record as if a user had entered them. Defaults are skipped."""
     given = values_of(record, definitions)
     changed = {d.name: given[d.name] for d in definitions if given[d.name] != d.default}
     return parse_common(kind, changed, "properties")[1]

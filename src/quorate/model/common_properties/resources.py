@@ -1,7 +1,7 @@
-"""Defines the common properties of resources and resource types (behaviours 05 §4 and §5).
+"""The built-in properties of resources and resource types (behaviours 05 §4 and §5).
 
-`ResourceSpec` has the types and defaults of the properties of resources. The manifest of a resource type sets the
-properties of the type, so nobody can set them in the cluster.
+`ResourceSpec` has the types and defaults for resources. A resource type's properties are read-only: they come from its
+manifest.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Values for the history of changes."""
+"""Data types for the history of configuration changes."""

@@ -11,7 +11,7 @@ RANDOM_BYTES: Final = 10
 _DIGITS: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 _LENGTH: Final = 26
 CHANGE_ID_PATTERN: Final = f"^[0-7][{_DIGITS}]{{{_LENGTH - 1}}}$"
-"""The form of an id, as a regular expression. The first digit is small, because the id has 128 bits."""
+"""A regular expression for a change ID. The first character is at most 7, because a ULID has 128 bits."""
 
 
 def create_change_id(time_s: float, random_bytes: bytes) -> str:

@@ -1,8 +1,8 @@
-"""How the history stores the old and new values of each change.
+"""How the history stores the old and new values of each configuration change.
 
-They are stored beside the change's audit record (decision 0072), for specs only (`control.execution.specs`),
-as plain JSON objects without defaults. A large record is compressed, because it is part of the change's size-limited
-transaction.
+They are stored next to the change's audit record (decision 0072), as JSON objects without defaults, and only for
+configuration records (`control.execution.specs`). A large record is compressed, because it is part of the change's
+size-limited transaction.
 """
 
 from __future__ import annotations
@@ -24,10 +24,9 @@ Plain = dict[str, Any]
 
 
 class Edit(Value, frozen=True, kw_only=True):
-    """One key that a change wrote.
+    """The old and new value of one store key in a configuration change, without secrets.
 
-    `before` is None if the change created the key, and `after` is None if the change deleted it. Secrets are left out
-    of both values.
+    `before` is None if the change created the key, and `after` is None if the change deleted it.
     """
 
     key: str
@@ -36,7 +35,7 @@ class Edit(Value, frozen=True, kw_only=True):
 
 
 class PastValues(Value, frozen=True, kw_only=True):
-    """The values that one change replaced. The record has the same id as the audit record of the change."""
+    """The old and new values of one configuration change, stored under the id of its audit record."""
 
     edits: tuple[Edit, ...] = ()
     packed: bytes = b""
@@ -52,7 +51,7 @@ class HistoryFloor(Value, frozen=True, kw_only=True):
 
 
 def pack(edits: tuple[Edit, ...]) -> PastValues:
-    """Return the record that stores these edits. Large edits are compressed, and too large ones are left out."""
+    """Build the history record for a change's edits. Large edits are compressed, and oversized ones are omitted."""
     plain = encode(edits)
     if len(plain) < PACKED_FROM_BYTES:
         return PastValues(edits=edits)
@@ -62,7 +61,7 @@ def pack(edits: tuple[Edit, ...]) -> PastValues:
 
 
 def unpack(record: PastValues, where: str) -> tuple[Edit, ...]:
-    """Return the edits that a record stores. Raise CorruptData if they cannot be decoded."""
+    """Return the edits in a history record, decompressed if needed. Raise CorruptData if they are invalid."""
     if not record.packed:
         return record.edits
     return decode(decompress(record.packed, MAX_PLAIN_BYTES, where), tuple[Edit, ...], where)
@@ -93,7 +92,7 @@ class ObjectChange(Value, frozen=True, kw_only=True):
 
 
 class MovedGroupView(Value, frozen=True, kw_only=True):
-    """The outcome for one group that moved because of a change."""
+    """The outcome for one group that was moved by an administrator's request, as the history shows it."""
 
     group: str
     former: str
@@ -107,7 +106,7 @@ class MovedGroupView(Value, frozen=True, kw_only=True):
 
 
 class PastChangeView(Value, frozen=True, kw_only=True):
-    """One change with its old and new values. `revision` is the store revision that it created."""
+    """One entry of the change history, with old and new values. `revision` is the store revision that it created."""
 
     id: str
     revision: int

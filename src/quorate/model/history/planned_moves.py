@@ -26,7 +26,7 @@ class MovedGroup(Value, frozen=True, kw_only=True):
 
 
 class PlannedMoves(Value, frozen=True, kw_only=True):
-    """The outcomes of all groups that moved because of one change."""
+    """The outcomes for all groups that one administrative request, such as a drain, has moved."""
 
     revision: int
     """The store revision that the change created."""
@@ -37,5 +37,5 @@ class PlannedMoves(Value, frozen=True, kw_only=True):
 
     @property
     def total(self) -> int:
-        """Return the number of all groups that have moved."""
+        """The number of moved groups, including those whose details are not stored."""
         return len(self.groups) + self.more_groups

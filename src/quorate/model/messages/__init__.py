@@ -1,1 +1,1 @@
-"""Contains the catalogue of messages: everything that Quorate can report, with its code, cause and remedy."""
+"""The message catalog: every error, warning and event that Quorate can report, with its code, cause and remedy."""

@@ -1,4 +1,4 @@
-"""Contains what can be wrong with the receivers of alerts."""
+"""Error and warning messages about alert receivers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Collects all messages of the catalogue, and finds a message by its code."""
+"""Collect all messages of the catalog, and look up a message by its code."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ AREAS: Final[dict[str, Messages]] = {
     "witnesses": witnesses.PROBLEMS,
     "labs and simulations": lab.PROBLEMS,
 }
-"""The messages of each area, in the order of docs/reference/messages.md."""
+"""The error and warning messages by subject area, in the order of docs/reference/messages.md."""
 
 REASONS: Final[dict[str, Messages]] = {
     "decisions": reasons.REASONS,
@@ -72,31 +72,31 @@ EVENTS: Final[dict[str, Messages]] = {"changes": events.EVENTS, "steps of incide
 """The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in `AREAS`."""
 
 STATUSES: Final = (403, 429, 503, 413, 409, 422, 406, 404)
-"""The HTTP statuses of messages. A response with several problems gets the first status that one of them has."""
+"""The HTTP statuses of errors, by precedence. A response with several problems gets the first that applies."""
 
 _BY_CODE: Final[Messages] = {code: message for area in AREAS.values() for code, message in area.items()}
 
 
 def is_known(code: str) -> bool:
-    """Return True if the catalogue has a message with this code."""
+    """Return True if the message catalog has an error or warning with this code."""
     return code in _BY_CODE
 
 
 def message(code: str) -> Message:
-    """Return the message with this code.
-
-    Raises KeyError if the catalogue does not have it.
-    """
+    """Return the error or warning message with this code. Raise KeyError if the catalog has none."""
     return _BY_CODE[code]
 
 
 def http_status(codes: Iterable[str]) -> int:
-    """Return the HTTP status of a request that is refused with these codes. A newer node can send unknown codes."""
+    """Return the HTTP status for a request that is refused with these error codes.
+
+    Unknown codes, which a newer node can send, are treated as 422.
+    """
     found = {_BY_CODE[code].status if code in _BY_CODE else 422 for code in codes}
     return min(found, key=STATUSES.index, default=422)
 
 
 def in_words(code: str, values: dict[str, object]) -> tuple[str, str]:
-    """Return the text and the remedy of a message, with these values in their gaps."""
+    """Return the text and the remedy of the message `code`, with its placeholders filled from `values`."""
     found = message(code)
     return filled(found.text, values), filled(found.remedy, values)

@@ -1,4 +1,4 @@
-"""Contains what can be wrong with the checks and the labels of nodes."""
+"""Error and warning messages about node checks and node labels."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Contains the messages about groups that run on several nodes at once."""
+"""Messages about cloned groups, which run on several nodes concurrently."""
 
 from __future__ import annotations
 

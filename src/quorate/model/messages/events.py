@@ -1,8 +1,7 @@
-"""Contains the messages for events of the cluster, and for the steps in the timeline of an incident.
+"""Messages for cluster events, and for the entries in an incident's timeline.
 
-The code of an event is its kind. If one kind of event has several texts, a dot and a word follow the kind:
-`network_state.down` is a text of the kind `network_state`. The gap `{name}` is the name of the object that the event
-concerns.
+The code of an event is its kind. If one kind has several texts, a dotted suffix selects one: `network_state.down` is a
+text of the kind `network_state`. The placeholder `{name}` is the name of the affected object.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Defines the form of a message in the catalogue, and fills the gaps of a message with values."""
+"""The structure of a message in the catalog, and the substitution of its placeholders."""
 
 from __future__ import annotations
 
@@ -10,46 +10,39 @@ from quorate.model.text.formatting import without_error_codes
 
 
 class Message(NamedTuple):
-    """What Quorate says in one situation.
+    """The template of one user-facing error, warning or event, with its cause and remedy.
 
     `text` names the object and what is wrong, or what happened. `cause` says when the message appears; only
     docs/reference/messages.md shows it. `remedy` says what to do next, and is empty if there is nothing to do.
 
-    `text` and `remedy` have gaps such as `{group}`. The code that reports the message fills them with names, numbers
-    and lists, and not with sentences. Two conversions help with names:
+    `text` and `remedy` have placeholders such as `{group}`, for names, numbers and lists. There are two conversions:
 
-    - `{node!n}`: the name of a node after the word "node", but not "node node3".
-    - `{group!q}`: a name inside a command, in quotes if the shell needs them.
+    - `{node!n}`: prefix a node's name with "node", unless it already starts with that.
+    - `{group!q}`: shell-quote a name inside a command.
 
-    docs/reference/messages.md shows a gap as its name in capitals, or as the words after a colon: `{detail:NUMBER}`.
-    The gap `{steps}` is the only one that gets whole sentences. The words after its colon are the most frequent steps.
+    docs/reference/messages.md shows a placeholder as its name in capitals, or as the text after a colon:
+    `{detail:NUMBER}`. Only `{steps}` takes whole sentences; the text after its colon is the most common remedy.
     """
 
     text: str
     cause: str
     remedy: str = ""
     status: int = 422
-    """The HTTP status of a request that is refused for this reason. 422: the request is wrong. 409: the request is
-    right, but the state of the cluster does not allow it now."""
+    """The HTTP status of a request that is refused for this reason. 422: the request is invalid. 409: it is valid,
+    but conflicts with the current state of the cluster."""
 
 
 Messages: TypeAlias = dict[str, Message]
-"""Messages by their codes. A code is a word in snake_case that never changes its meaning."""
+"""Messages by code. A code is a stable snake_case identifier."""
 
 
 def with_kind(name: str) -> str:
-    """Return the name of a node after the word "node".
-
-    A name that begins with "node", such as node1, stays unchanged.
-    """
+    """Prefix a node's name with "node ", unless it already begins with "node", as node1 does."""
     return name if name.casefold().startswith("node") else f"node {name}"
 
 
 def filled(template: str, values: dict[str, object]) -> str:
-    """Return the template with its gaps filled.
-
-    Raises KeyError if a value is missing.
-    """
+    """Fill the placeholders of a message template from `values`. Raise KeyError if a value is missing."""
     if "{" not in template:
         return template
     parts: list[str] = []
@@ -59,6 +52,6 @@ def filled(template: str, values: dict[str, object]) -> str:
             value = without_error_codes(str(values[name]))
             parts.append(with_kind(value) if conversion == "n" else shlex.quote(value) if conversion == "q" else value)
     whole = ""
-    for part in parts:  # a cause from another program can have a full stop of its own
+    for part in parts:  # another program's error text may already end with a period
         whole = (whole.removesuffix(".") if part.startswith(". ") else whole) + part
     return whole

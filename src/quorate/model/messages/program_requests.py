@@ -1,4 +1,4 @@
-"""Messages to programs of resources that use the cluster through their socket."""
+"""Error messages for API requests that a resource's programs send to the cluster over their Unix socket."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Contains the messages that give the reasons for decisions about groups and nodes (design §1, promise 5).
+"""Messages that explain the cluster's decisions about groups and nodes (design §1, promise 5).
 
 The cluster database stores only the code of a reason, and up to three values: `node`, `subject` and `detail`.
 """

@@ -1,4 +1,4 @@
-"""Messages about the resource types that are registered for all nodes."""
+"""Messages about custom resource types whose code is registered in the cluster database."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Messages about light witnesses, witness hosts and quorum storages as one machine sees them, and forced quorum."""
+"""Messages about one machine's access to witnesses and quorum storage, and about forced quorum."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Values for incidents, alerts and availability."""
+"""Data types for incidents, alerts and availability."""

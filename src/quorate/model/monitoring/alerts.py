@@ -84,10 +84,10 @@ class Alert(Value, frozen=True, kw_only=True):
 
     @property
     def whole_text(self) -> str:
-        """Return what has happened, with its consequences."""
+        """The alert's message, followed by the messages of the alerts that it includes."""
         return "; ".join((self.what, *self.consequences))
 
     @property
     def lasts(self) -> bool:
-        """Return True if the alert is about an ongoing condition. An incident is always over already."""
+        """True if the alert is about an ongoing problem, and not about an incident that is already over."""
         return self.kind != INCIDENT

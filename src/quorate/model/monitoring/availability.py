@@ -37,7 +37,7 @@ class Interruption(Value, frozen=True, kw_only=True):
 
 
 class CauseTotal(Value, frozen=True, kw_only=True):
-    """All interruptions of a group in one month that have the same cause."""
+    """The count, total and maximum duration of a group's outages with one cause in one month."""
 
     number: int = 0
     total_s: float = 0.0
@@ -58,7 +58,7 @@ class GroupAvailability(Value, frozen=True, kw_only=True):
 
 
 class LastCoordinator(Value, frozen=True, kw_only=True):
-    """When a coordinator was last active. Its successor derives from this how long there was none."""
+    """When a coordinator was last active. Its successor uses this to compute how long the cluster had none."""
 
     at_s: float
     stopping: bool = False

@@ -22,15 +22,15 @@ IncidentOutcome = Literal["online", "on_hold", "failed", "offline", "next_owner_
 
 
 class PhaseDurations(Value, frozen=True, kw_only=True):
-    """The time in milliseconds that each phase took. 0 means that the phase did not occur."""
+    """The duration of each phase of a failover, in milliseconds. 0 means that the phase did not occur."""
 
     detect_ms: int = 0
-    """Time from the last sign of life of a lost node until it was suspected. For a failed resource: from its first
-    failure until the owner gave up the group."""
+    """Time from a lost node's last heartbeat until it was suspected. For a failed resource: from its first failure
+    until the owner stopped trying to restart it."""
     fence_ms: int = 0
     """Time from the suspicion until the required proof that nothing runs on the lost node."""
     decide_ms: int = 0
-    """The time from the proof until the coordinator stored its decision about the group."""
+    """Time from the evidence that the old owner had stopped until the coordinator stored its decision."""
     stop_ms: int = 0
     """Time from the stop order until the group had fully stopped on the previous owner."""
     start_ms: int = 0
@@ -72,7 +72,7 @@ class IncidentNote(Value, frozen=True, kw_only=True):
 
 
 class Incident(Value, frozen=True, kw_only=True):
-    """A failure and its effects."""
+    """The stored record of a node or resource failure, and of its effects on groups."""
 
     id: str
     """The store revision at which the incident began. A second one at the same revision is `REVISION.2`, and so on."""

@@ -1,1 +1,1 @@
-"""Values for votes, witnesses and etcd members."""
+"""Data types for votes, witnesses and etcd members."""

@@ -57,7 +57,7 @@ class QuorumSpec(Value, frozen=True, kw_only=True):
 
 
 class QuorumStatus(Value, frozen=True, kw_only=True):
-    """The report of one node about the quorum storage."""
+    """One node's status report about the shared quorum storage or the light witness."""
 
     incarnation: str
     controls_storage: bool = False
@@ -91,4 +91,4 @@ class ForcedQuorum(Value, frozen=True, kw_only=True):
     without: tuple[int, ...]
     """The voters that were declared lost. They include `QUORUM_VOTER` if the quorum resource was lost."""
     had_vote: bool = True
-    """False if `node` had given up its vote. Any lost node may then have a majority by itself."""
+    """False if `node` had given up its vote. Any single lost node may then still have a majority."""

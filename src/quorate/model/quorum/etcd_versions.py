@@ -20,31 +20,31 @@ etcd 3.5 before 3.5.26 can store a voter as a learner, and 3.6 then exits at eve
 
 
 class EtcdVersions(Value, frozen=True, kw_only=True):
-    """The etcd versions in one cluster. Unreported fields are empty."""
+    """The versions of a cluster's etcd members, and of their data format. Unreported fields are empty."""
 
     data: str = ""
-    """The series whose format the data have."""
+    """The etcd major.minor version of the data format."""
     members: dict[str, str] = {}
     """The version with which each member last ran, by the name of its node or of the quorum resource."""
 
 
 class EtcdReport(Value, frozen=True, kw_only=True):
-    """What one node reports about etcd. Unknown fields are empty."""
+    """The etcd versions that one node reports: installed, running and data format. Unknown fields are empty."""
 
     installed: str = ""
     """The version with which the node would start its member now."""
     running: str = ""
     """The version with which the node's member last ran."""
     data: str = ""
-    """The series whose format the data had then."""
+    """The etcd major.minor version of the data format when the member last ran."""
     of_quorum_resource: str = ""
     """The last known version of the etcd member on the quorum resource. Only the coordinator reports it."""
     restarts: bool = False
-    """True from an upgrade of the node until its member runs the installed version, or turns out to keep its own."""
+    """True from an upgrade of the node until its member runs the installed version, or is found to keep the old one."""
 
 
 class UnsafeUpgrade(LocalValue):
-    """Why a member must not start with a version, and which version to install first."""
+    """Why an etcd member must not start with a given version, and which version to install first."""
 
     why: str
     install: str
@@ -60,14 +60,14 @@ def numbers(version: str) -> Version:
 
 
 def format_version(version: Version) -> str:
-    """Return a version or a series as text."""
+    """Format a version tuple as a dotted string, such as "3.5.16"."""
     return ".".join(map(str, version))
 
 
 def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeUpgrade | None:
-    """Return why a member of this cluster must not start with the version `offered`.
+    """Check whether an etcd member may start with the version `offered`.
 
-    Return None if it may, and also if one of the versions is not known.
+    Return the reason if that is unsafe. Return None if it is safe, or if a version is unknown.
     """
     series, data = numbers(offered)[:2], numbers(known.data)[:2]
     if not series or not data or series == data:
@@ -88,7 +88,6 @@ def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeUpgrade | Non
 
 
 def _of(series: Version) -> str:
-    """Describe the versions of a series from which the next upgrade is possible."""
     return (
         f"{format_version(MIN_BEFORE_UPGRADE[series])} or a later {format_version(series)}"
         if series in MIN_BEFORE_UPGRADE

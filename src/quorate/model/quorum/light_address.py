@@ -24,13 +24,13 @@ LightKind = Literal["share", "s3", "azure"]
 
 
 class ShareAddress(Value, frozen=True, kw_only=True, tag="share"):
-    """A directory on a share. The path is the same on every node."""
+    """The location of a light witness on a file share. The path is the same on every node."""
 
     path: str
 
 
 class S3Address(Value, frozen=True, kw_only=True, tag="s3"):
-    """A bucket, and the prefix for the names of its objects."""
+    """The location of a light witness in an S3 bucket."""
 
     bucket: str
     prefix: str
@@ -39,7 +39,7 @@ class S3Address(Value, frozen=True, kw_only=True, tag="s3"):
 
 
 class AzureAddress(Value, frozen=True, kw_only=True, tag="azure"):
-    """A container of a storage account, and the prefix for the names of its blobs."""
+    """The location of a light witness in an Azure Blob Storage container."""
 
     container: str
     prefix: str
@@ -138,7 +138,7 @@ def _parts(
 
 
 def _unknown(key: str, known: tuple[str, ...]) -> Problem:
-    """Return the problem of an unknown option. Its value is not repeated, because it can be a secret."""
+    """The option's value is never included, because it can be a secret."""
     if is_secret_name(key):
         return error("light_address_secret", where="witness", option=quoted(key))
     similar = similar_name(key, known)

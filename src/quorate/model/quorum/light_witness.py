@@ -1,6 +1,6 @@
-"""Defines the record of a light witness (design §3, decision 0035).
+"""The record of a light witness: a tiebreaker for two nodes on a file share or in an object store.
 
-`core.quorum.light_witness` decides which node may write this record.
+`core.quorum.light_witness` decides which node may write this record (design §3, decision 0035).
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ MAX_RECORD_BYTES: Final = 1 << 16
 
 
 class LightRecord(Value, frozen=True, kw_only=True):
-    """The record on the light witness.
+    """The tiebreaker record on a file share or object store, which says which of two nodes may continue alone.
 
-    `generation` rises with every change of the record. `claim` is a random name for the last change.
+    `generation` increases with every write. `claim` is a random identifier of the last write.
     """
 
     cluster: str
@@ -33,9 +33,6 @@ class LightRecord(Value, frozen=True, kw_only=True):
 
 
 def next_record(previous: LightRecord | None, seen: int, *, cluster: str, holder: int, claim: str) -> LightRecord:
-    """Return the record that replaces `previous`.
-
-    The new generation is higher than that of `previous`, and higher than `seen`.
-    """
+    """Build the next light witness record, with a generation above both that of `previous` and `seen`."""
     generation = max(previous.generation if previous is not None else 0, seen) + 1
     return LightRecord(cluster=cluster, generation=generation, holder=holder, claim=claim)

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 
 class MemberLog(NamedTuple):
-    """The position of the log on a member's disk.
+    """The position of the Raft log on an etcd member's disk.
 
-    The log only grows. If it is shorter than before, the disk was restored from a backup or snapshot.
+    It only increases. If it is lower than before, the disk was restored from a backup or snapshot.
     """
 
     member: str

@@ -1,7 +1,4 @@
-"""A node's status report about its own etcd member (decision 0077).
-
-`node.etcd.member_health` checks the member.
-"""
+"""A node's status report about its local etcd member (decision 0077), as checked by `node.etcd.member_health`."""
 
 from __future__ import annotations
 
@@ -11,8 +8,8 @@ from quorate.model.base import Value
 from quorate.model.problems import Problem
 
 DiskAge = Literal["", "older", "ahead"]
-"""How a member's disk compares with the cluster. `older`: the others know later entries of this member. `ahead`: it
-has changes that the store lacks."""
+"""How an etcd member's disk differs from the cluster. `older`: it was rolled back, and lacks log entries that it
+once had. `ahead`: it has changes that the store lacks."""
 
 
 class FullDisk(Value, frozen=True, kw_only=True):
@@ -24,11 +21,11 @@ class FullDisk(Value, frozen=True, kw_only=True):
     of_inodes: bool = False
     """True if `percent` counts the inodes, and not the space."""
     resource: str = ""
-    """Name of the resource whose data are in the directory. Empty for the node's own directories."""
+    """Name of the resource whose data is in the directory. Empty for Quorate's directories."""
 
 
 class MemberStatus(Value, frozen=True, kw_only=True):
-    """The state of a node's etcd member, as the node sees it in its current incarnation."""
+    """A node's health report about its local etcd member, its disks and its background tasks."""
 
     node: int
     incarnation: str

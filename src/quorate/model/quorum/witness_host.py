@@ -59,16 +59,16 @@ class EnrolledWitness(Value, frozen=True, kw_only=True):
     address: str
     peer_port: int
     keys_number: int
-    """The number of the shared keys when the witness host joined."""
+    """The generation of the cluster's shared keys when the witness host joined."""
 
     @property
     def endpoint(self) -> str:
-        """Return the address and port, as the quorum configuration contains them."""
+        """The witness host's `address:port`, as it appears in the quorum configuration."""
         return f"{self.address}:{self.peer_port}"
 
 
 class WitnessKeysRequest(Value, frozen=True, kw_only=True):
-    """A witness host's request for a certificate under the current keys, signed with its own key."""
+    """A witness host's request for a new certificate from the cluster's current CA, signed with the host's key."""
 
     certificate_request: str
     key_progress: KeyStatus
@@ -86,7 +86,7 @@ class WitnessKeys(Value, frozen=True, kw_only=True):
 
 
 class WitnessRecord(Value, frozen=True, kw_only=True):
-    """The record that a witness host keeps about one cluster."""
+    """The state that a witness host stores locally for each cluster that it serves."""
 
     cluster_id: str
     cluster_name: str
@@ -114,9 +114,9 @@ class WitnessLog(Value, frozen=True, kw_only=True):
 
 
 class WitnessStatus(Value, frozen=True, kw_only=True):
-    """The response of a witness host on which no etcd member runs."""
+    """A witness host's status response while its etcd member is not running."""
 
     witness: str
-    """`waiting`: no member runs yet. `lacks data`: the member ran here before, but newer data of it are lost."""
+    """`waiting`: no member runs yet. `lacks data`: the member ran here before, but its newer data is lost."""
     members: tuple[str, ...] | None = None
     """With `lacks data`: the hex IDs of the affected members. None from an older release."""

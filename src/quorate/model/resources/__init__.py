@@ -1,1 +1,1 @@
-"""Defines the values of resource types, resources and groups."""
+"""Data types for resource types, resources and groups."""

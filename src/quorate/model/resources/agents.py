@@ -1,4 +1,4 @@
-"""Defines the names of the resource types of OCF agents, and the agents that cannot be resources (decision 0164)."""
+"""Names for OCF resource agents, and the list of agents that Quorate does not support (decision 0164)."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ _WORK_ALONE: Final = frozenset({"db2", "mpathpersist", "mysql", "pgsql", "redis"
 
 
 def is_agent(type_name: str) -> bool:
-    """Return True if an OCF agent runs the resources of this type, on one node at a time."""
+    """Return True if this resource type is a non-promotable OCF agent: its name starts with `ocf:`."""
     return type_name.startswith(TYPE_PREFIX)
 
 
 def agent_refusal(name: str, actions: Collection[str] = ()) -> str:
-    """Return why an agent cannot be a resource, as the end of a sentence about it, or "".
+    """Return why Quorate does not support an OCF agent, as a phrase to follow its name; empty if it is supported.
 
-    `name` excludes the provider. An agent whose `actions` include promote and notify coordinates with its other
+    `name` excludes the provider. An agent whose `actions` include promote and notify is assumed to need several
     instances.
     """
     has_replicas = "promote" in actions and "notify" in actions and name not in _WORK_ALONE
@@ -41,9 +41,9 @@ def agent_refusal(name: str, actions: Collection[str] = ()) -> str:
 
 
 def agent_instance(resource_id: str) -> str:
-    """Return the name by which an agent knows a resource (`OCF_RESOURCE_INSTANCE`).
+    """Return the `OCF_RESOURCE_INSTANCE` value for a resource.
 
-    Agents name their pid files, state files and containers after it. So it must be unique on the node, and must not
-    change while the resource runs. The name of a resource is neither.
+    Agents name their pid files, state files and containers after it, so it must be unique on the node and stable while
+    the resource runs. That is why it uses the resource's id, not its name.
     """
     return f"quorate-{resource_id}"

@@ -18,12 +18,12 @@ T = TypeVar("T")
 
 
 def instance_id(stored: str, node: int) -> str:
-    """Return the ID of a group or resource in the instance on this node."""
+    """Return the ID of a cloned group's or resource's instance on a node, such as `ID@2`."""
     return f"{stored}{AT}{node}"
 
 
 def stored_id(object_id: str) -> str:
-    """Strip the instance suffix from an ID, giving the ID under which the spec and intent are stored."""
+    """Strip the `@NODE` suffix from a clone instance's ID, giving the ID of the stored group or resource."""
     return object_id.partition(AT)[0]
 
 
@@ -43,7 +43,7 @@ def may_be_cloned(spec: ResourceSpec) -> bool:
 
 
 def instance_resource(spec: ResourceSpec, node: int) -> ResourceSpec:
-    """Return the spec of a resource in the instance on one node."""
+    """Return the spec of a cloned resource's instance on one node."""
     return replace(
         spec,
         id=instance_id(spec.id, node),
@@ -54,7 +54,7 @@ def instance_resource(spec: ResourceSpec, node: int) -> ResourceSpec:
 
 
 def instance_intent(intent: GroupIntent, node: int) -> GroupIntent:
-    """Return the intent of the instance on one node. Resource failures, restarts and maintenance are per instance."""
+    """Derive the desired state of one node's clone instance from that of the cloned group."""
 
     def of_instance(table: dict[str, T]) -> dict[str, T]:
         return {resource: entry for resource, entry in table.items() if instance_node(resource) == node}

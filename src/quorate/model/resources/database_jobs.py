@@ -8,13 +8,13 @@ from typing import Final, Literal
 from quorate.model.base import Value
 
 DATABASE_TYPE: Final = "postgresql"
-"""The resource type that has such jobs, and that can adopt other data."""
+"""The name of the PostgreSQL resource type, which supports database jobs and adopting existing data."""
 DATA_DIRECTORY: Final = "/var/lib/postgresql/quorate"
 NO_BACKUPS: Final = "this database has no backups; set its property backup_options"
 JOB_VERB: Final = "job"
 """The type's operation that takes a `DatabaseJobRequest` and returns a `DatabaseJob`."""
 BACKUP_RECORD: Final = "postgresql-backups"
-"""The stored value that makes a resource the writer of its repository. A restore of the cluster leaves it out."""
+"""The key of the stored value that lets a resource write to its backup repository. A cluster restore omits it."""
 
 
 class RestoreTarget(Value, frozen=True, kw_only=True):
@@ -31,12 +31,12 @@ class RestoreTarget(Value, frozen=True, kw_only=True):
 
     @property
     def is_newest(self) -> bool:
-        """Return True if the restore should have all commits of the group."""
+        """True if the restore has no recovery target, and so replays all archived commits."""
         return not (self.time_s or self.name or self.timeline)
 
 
 class DatabaseJobRequest(Value, frozen=True, kw_only=True):
-    """Requests a job on a node. Idempotent: repeating it only returns the job's state."""
+    """A request to run a PostgreSQL backup or restore job on a node. Repeating it only returns the job's state."""
 
     group: str
     id: str
@@ -65,7 +65,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
 
 
 class DatabaseBackup(Value, frozen=True, kw_only=True):
-    """One backup in the repository."""
+    """One PostgreSQL backup in the backup repository."""
 
     name: str
     kind: str
@@ -78,12 +78,12 @@ class DatabaseBackup(Value, frozen=True, kw_only=True):
 
 
 class FoundData(Value, frozen=True, kw_only=True):
-    """Describes data that can be adopted."""
+    """An existing or restored PostgreSQL data directory that a resource can take over as its data."""
 
     folder: str
     version: str
     backup: str = ""
-    """The backup from which they were restored."""
+    """The backup from which the directory was restored."""
     last_commit_s: float = 0.0
     """The wall time of the newest commit of a restore to the end of the archive. Otherwise 0."""
     next_commit_s: float = 0.0
@@ -91,7 +91,7 @@ class FoundData(Value, frozen=True, kw_only=True):
 
 
 class DatabaseJob(Value, frozen=True, kw_only=True):
-    """The state of a job that has not failed."""
+    """The progress or result of a PostgreSQL backup or restore job. Failures are reported as errors instead."""
 
     is_done: bool = False
     progress: str = ""
@@ -109,5 +109,5 @@ class DatabaseJob(Value, frozen=True, kw_only=True):
 
 
 def with_group(text: str, group: str) -> str:
-    """Fill the group name into the commands that a resource suggests, because it does not know that name."""
+    """Replace the placeholder GROUP in the commands that a resource's message suggests with the group's name."""
     return text.replace(" GROUP`", f" {shlex.quote(group)}`")

@@ -1,11 +1,11 @@
 """Parse and format dependency expressions (behaviours 03 §3.2).
 
-An expression says which resources must be online before another one. It consists of parts joined by `and` or a comma.
-Each part is one resource, or alternatives in parentheses: `(a or b) and c`. Without `and`, the parentheses are
+An expression says which resources must be online before another one. It consists of clauses joined by `and` or a comma.
+Each clause is one resource, or alternatives in parentheses: `(a or b) and c`. Without `and`, the parentheses are
 optional. Keywords are case-insensitive. A name with spaces, or one like `or`, needs brackets: `[web site]`.
 
-In Python, an expression is a tuple of parts, each a tuple of alternatives. The parser makes one pass, and reports every
-error with its position.
+In Python, an expression is a tuple of clauses, each a tuple of alternatives. The parser makes one pass, and reports
+every error with its position.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ _WORDS: Final = frozenset({"and", "or", "(", ")", ",", "]", ""})
 
 
 def parse_dependency(text: str) -> tuple[Expression, tuple[Problem, ...]]:
-    """Return the parts of an expression with the names as written, and all problems.
+    """Parse a dependency expression such as `(a or b) and c`. Return its clauses, and all syntax errors.
 
-    Empty text means no dependencies.
+    Empty text means no dependencies. Resource names are returned as written.
     """
     if len(text) > MAX_FORM_CHARACTERS:
         return (), (error("property_too_long", where="depends_on", property="depends_on", most=MAX_FORM_CHARACTERS),)
@@ -45,8 +45,6 @@ def _is_name(word: str) -> bool:
 
 
 class _Reader:
-    """Reads the tokens of one expression from left to right."""
-
     def __init__(self, text: str) -> None:
         self.problems: list[Problem] = []
         self.tokens = [(match.group(), match.start() + 1) for match in _TOKEN.finditer(text)]
@@ -130,12 +128,12 @@ def format_dependency(expression: Expression, name_of: Callable[[str], str] = st
 
 
 def providers(expression: Expression) -> tuple[str, ...]:
-    """Return every resource in the expression once."""
+    """Return the distinct resources that a dependency expression names, in order."""
     return tuple(dict.fromkeys(entry for part in expression for entry in part))
 
 
 def alternatives(dependencies: Mapping[str, Expression]) -> set[str]:
-    """Return the resources that others need only as one of several alternatives, or only for such an alternative."""
+    """Return the resources that are needed only as alternatives in "or" dependencies, directly or transitively."""
     needed_by: dict[str, set[str]] = {}
     for resource, expression in dependencies.items():
         for part in expression:

@@ -23,7 +23,7 @@ REMEMBERED_WRITES: Final = 16
 
 
 class StoredValue(Value, frozen=True, kw_only=True):
-    """The value of one key. Each write of any key of the group raises the version."""
+    """One value in a group's key-value data. `version` comes from a counter of all writes to that group's data."""
 
     value: bytes
     version: int
@@ -38,7 +38,7 @@ class NodeAttribute(Value, frozen=True, kw_only=True):
 
 
 class GroupData(Value, frozen=True, kw_only=True):
-    """All keys of one group, or all stored values of one resource. `version` is the number of writes so far."""
+    """The key-value data of one group or resource, stored as one record. `version` counts the writes so far."""
 
     keys: dict[str, StoredValue] = {}
     attributes: dict[str, NodeAttribute] = {}

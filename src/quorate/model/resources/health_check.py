@@ -22,20 +22,20 @@ _LABEL: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 
 
 class HttpCheck(LocalValue):
-    """Passes if a GET request returns a status from 200 to 399."""
+    """A health check that passes if an HTTP GET request returns a status from 200 to 399."""
 
     url: str
 
 
 class TcpCheck(LocalValue):
-    """The check succeeds if a program accepts a TCP connection."""
+    """A health check that passes if a TCP connection is accepted."""
 
     host: str
     port: int
 
 
 class CommandCheck(LocalValue):
-    """Passes if a command exits with status 0."""
+    """A health check that passes if a command exits with status 0."""
 
     arguments: tuple[str, ...]
 
@@ -44,7 +44,7 @@ HealthCheck = HttpCheck | TcpCheck | CommandCheck
 
 
 class CheckResult(Value, frozen=True, kw_only=True):
-    """What a resource host reports about the health check of a resource that is online."""
+    """The latest result of an online resource's user-defined health check."""
 
     check_id: str
     """Identifies the settings of the check to which this result belongs (`probation.check_id_of`)."""

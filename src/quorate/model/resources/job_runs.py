@@ -17,7 +17,7 @@ RunCause = Literal["scheduled", "late", "repeated"]
 
 
 class JobRun(Value, frozen=True, kw_only=True):
-    """One run. All times are wall times in seconds."""
+    """One run of a scheduled job. All times are Unix times."""
 
     due_s: float
     """The scheduled time of the run."""
@@ -34,7 +34,7 @@ class JobRun(Value, frozen=True, kw_only=True):
 
 
 class JobRuns(Value, frozen=True, kw_only=True):
-    """The newest runs of one job, the oldest first."""
+    """The most recent runs of one scheduled job, oldest first."""
 
     since_s: float
     """When the job first came online with this schedule. Earlier scheduled times do not count."""
@@ -44,5 +44,5 @@ class JobRuns(Value, frozen=True, kw_only=True):
 
 
 def key_of(resource: str) -> str:
-    """Return the name of the value in which the runs of a resource are stored."""
+    """Return the key under which the run history of a scheduled job resource is stored."""
     return f"job-runs/{resource}"

@@ -1,4 +1,4 @@
-"""Defines the record of a maintenance: who started it, why, and until when it lasts (decision 0084)."""
+"""Records of maintenance mode: who enabled it, why, and until when (decision 0084)."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from quorate.model.base import Value
 
 
 class Maintenance(Value, frozen=True, kw_only=True):
-    """The maintenance mode of an object, in which the cluster does not start, move or restart any part of it."""
+    """Maintenance mode for the cluster, a node or a group: nothing in it is started, moved or restarted."""
 
     author: str
     reason: str = ""
@@ -21,7 +21,7 @@ class Maintenance(Value, frozen=True, kw_only=True):
 
 
 class ResourceMaintenance(Maintenance, frozen=True, kw_only=True):
-    """The maintenance of one resource, whose failed health checks are ignored (behaviours 03 §14.2, decision 0110)."""
+    """Maintenance mode for one resource: its failed health checks are ignored (behaviours 03 §14.2, decision 0110)."""
 
     number: int
     """The number of the assignment for which the maintenance is valid. A move or a restart of the owner creates a new

@@ -1,8 +1,8 @@
-"""The name of a resource is unique only in its group. Elsewhere, `web/address` names the resource (decision 0245)."""
+"""Qualified resource names, such as `web/address`. A plain name is unique only in its group (decision 0245)."""
 
 from __future__ import annotations
 
 
 def full_name(group: str, resource: str) -> str:
-    """Return the name of a resource with the name of its group."""
+    """Return the qualified name of a resource, `GROUP/NAME`."""
     return f"{group}/{resource}"

@@ -1,4 +1,4 @@
-"""Defines who uses the path in a property, and how. `files.path_uses` has the check for each use."""
+"""Declares with which privileges a path-valued property is accessed. `files.path_uses` has the safety checks."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import enum
 
 
 class PathUse(enum.Enum):
-    """Who uses the path in a property, and how.
+    """With which privileges a path in a resource property is accessed, which determines its safety check.
 
     An unprivileged user may own a directory in the path, and can put a symlink there at any time. The cluster warns
     about an unsafe path when the property is set.

@@ -1,8 +1,8 @@
-"""Digests of the settings with which a resource has passed its probation (decision 0091).
+"""Digests of the configurations with which a resource has been online, and so passed its probation (decision 0091).
 
 A resource's failure may move other resources only after it has been online with its current configuration. The status
-records in `model.resources.workload` list the digests with which it was online. A health check has its own probation
-(decision 0214).
+records in `model.resources.workload` list these known-good digests. A health check has a separate probation (decision
+0214).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 
 DIGESTS_KEPT: Final = 4
-"""The number of proven digests that are kept for a resource. So a change that is reverted needs no new probation."""
+"""How many known-good configuration digests are kept per resource, so that a reverted change needs no new probation."""
 
 
 class _DigestInput(Value, frozen=True, kw_only=True):
@@ -30,9 +30,9 @@ class _DigestInput(Value, frozen=True, kw_only=True):
 
 
 def digest_of(spec: ResourceSpec) -> str:
-    """Return the digest of the resource's type and private properties.
+    """Return a digest of the settings that determine whether a resource can work: its type, properties and secrets.
 
-    These settings decide if the resource can work at all. Node values get a second digest, after a colon.
+    If there are per-node overrides, a second digest that includes them follows after a colon.
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
     general = general_values(spec.properties)
@@ -41,9 +41,9 @@ def digest_of(spec: ResourceSpec) -> str:
 
 
 def is_proven(digest: str, proven: Iterable[str]) -> bool:
-    """Return True if a resource has been online with these settings, apart from its node values.
+    """Return True if a resource's settings `digest` is among the known-good ones in `proven`.
 
-    A wrong node value is a fault of one node, so it must not prevent a failover.
+    Per-node overrides are ignored: a wrong one affects only one node, so it must not prevent a failover.
     """
     return any(one.partition(":")[0] == digest.partition(":")[0] for one in proven)
 
@@ -55,7 +55,7 @@ def check_id_of(spec: ResourceSpec) -> str:
 
 
 def group_digest_of(digests: Mapping[str, str]) -> str:
-    """Return one digest for several resources, which are given by their ids and digests."""
+    """Combine the settings digests of several resources, keyed by resource id, into one digest."""
     return _digest(encode(sorted((stored_id(resource), digest) for resource, digest in digests.items())))
 
 

@@ -1,6 +1,6 @@
-"""Defines the levels of proof that a group can require before it leaves a lost owner (design §4).
+"""The levels of evidence that a lost node has stopped, one of which a group requires before failover (design §4).
 
-`core.fencing.required_proof` decides which proof is sufficient for which level.
+`core.fencing.required_proof` decides which evidence satisfies which level.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from typing import Final, Literal
 ProofLevel = Literal["lease", "watchdog", "fenced"]
 
 PROOF_LEVELS: Final[tuple[ProofLevel, ...]] = ("lease", "watchdog", "fenced")
-"""The levels of proof, the weakest first.
+"""The levels of evidence that a lost node has stopped, weakest first.
 
 - *lease*: the lease of the lost node has certainly expired.
 - *watchdog*: in addition, the watchdog has reset the machine.

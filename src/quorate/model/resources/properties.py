@@ -1,4 +1,4 @@
-"""Defines the private properties of resource types, and checks given values against these definitions."""
+"""Define the type-specific ("private") properties of resources, and validate values against these definitions."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class PropertyKind(enum.Enum):
 
 
 class PropertyForm(enum.Enum):
-    """An additional rule for the form of a string."""
+    """The format that a string property must have, such as an IP address or an absolute path."""
 
     ANY = "any"
     IPV4_ADDRESS = "ipv4_address"
@@ -85,18 +85,18 @@ PATH_FORMS: Final = frozenset(
         *(PropertyForm.COMMAND_LINE, PropertyForm.HEALTH_CHECK, PropertyForm.VOLUME),
     }
 )
-"""The forms of values that are or contain paths."""
+"""The property formats whose values are or contain paths."""
 
 
 class TakesEffect(enum.Enum):
-    """When a changed property takes effect. For NEXT_ONLINE, WSFC returns status 5024."""
+    """When a changed property takes effect: immediately, or when the resource is next started."""
 
     AT_ONCE = "at_once"
     NEXT_ONLINE = "next_online"
 
 
 class PropertyDefinition(Value, frozen=True, kw_only=True):
-    """The definition of one private property.
+    """The definition of one type-specific resource property, like a parameter in an OCF agent's metadata.
 
     `words` is its description for users. `unit` is empty if there is no unit. `minimum` and `maximum` limit numbers,
     and `choices` limits strings. `default` is used if the property is neither required nor given. `example` appears in
@@ -168,7 +168,7 @@ def with_unit(definition: PropertyDefinition, value: PropertyValue) -> PropertyV
 
 
 def check_value(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
-    """Return all problems with one value that is not None. `place` is the dotted path of the value."""
+    """Validate a property value other than None, and return all problems. `place` is its dotted path for messages."""
     name, kind = definition.name, _KIND_WORDS[definition.kind]
     if definition.secret:  # a precise error message would reveal the value
         if not check_value(replace(definition, secret=False), value, place):
@@ -198,10 +198,7 @@ def check_value(definition: PropertyDefinition, value: PropertyValue, place: str
 
 
 def too_many_given(given: Sized, known: int, owner: str, where: str) -> Problem | None:
-    """Return a problem if far more properties are given than the object has.
-
-    In this case, checking each of the given properties would take too long.
-    """
+    """Return an error if a request has far more properties than the object, so that validation would be slow."""
     if len(given) <= known + MAX_PROBLEMS:
         return None
     return error("too_many_properties", where=where, given=len(given), owner=owner, known=known)
@@ -258,7 +255,6 @@ def _is_of_kind(kind: PropertyKind, value: PropertyValue) -> bool:
 
 
 def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
-    """Validate a value against the form of its definition. An empty optional string is always valid."""
     name, form = definition.name, definition.form
     texts = [str(item) for item in value] if isinstance(value, list) else [str(value)]
     if any("\0" in text for text in texts):
@@ -328,7 +324,6 @@ def _has_form(form: PropertyForm, text: str) -> bool:  # noqa: C901 - one flat c
 
 
 def _shell_word(text: str) -> str:
-    """Return the first part of a command line that only a shell understands, or "" if there is none."""
     lexer = shlex.shlex(text, posix=False)  # keeps the quotes, so that quoted words can be recognised
     lexer.whitespace_split, lexer.commenters = True, ""
     try:

@@ -1,4 +1,4 @@
-"""Device paths and ports of Replicated Disks (decision 0267)."""
+"""Device paths and ports of replicated disks, which use DRBD (decision 0267)."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ FIRST_PORT: Final = 7788
 
 
 def device_of(minor: object) -> str:
-    """Return the path of the device that a Replicated Disk with this minor number offers. None is the default."""
+    """Return the path of the DRBD device with this minor number. None means minor 0."""
     return f"/dev/drbd{minor or 0}"
 
 
 def port_of(properties: Mapping[str, object]) -> int:
-    """Return the TCP port of a Replicated Disk with these properties."""
+    """Return the TCP port of a DRBD resource: its `port` property, or by default 7788 plus its minor number."""
     return int(str(properties.get("port") or 0)) or FIRST_PORT + int(str(properties.get("minor") or 0))
 
 
 def is_replicated_device(path: str) -> bool:
-    """Return True if a path is that of a device which exists only while its Replicated Disk runs."""
+    """Return True if the path is a DRBD device, which exists only while its resource runs."""
     return re.fullmatch(r"/dev/drbd[0-9]+", path) is not None

@@ -11,11 +11,10 @@ from quorate.model.base import Value
 from quorate.model.text.amounts import format_size
 
 Position = tuple[int, ...]
-"""The position of the newest change on a replica's disk. A greater position has more changes.
+"""The position of the newest change on a replica's disk, such as (3, 67199776). Greater is newer; () is no change.
 
-The first number is the generation: every new primary gets a higher one, and writes it with its changes. A previous
-primary can have written more than its successor, but nobody may rely on that. The other numbers are specific to the
-type, as in (3, 67199776). Without changes: ()."""
+The first number is the generation, which increases with every new primary. So changes that a deposed primary wrote
+never outrank those of its successor. The other numbers depend on the resource type."""
 
 
 AGENT_TYPES: Final = "ocf-replicated:"
@@ -45,9 +44,9 @@ AcceptableLoss = Literal["none", "any"]
 
 
 class CommitQuorum(Value, frozen=True, kw_only=True):
-    """The commit quorum: the primary acknowledges a change once `copies` of `members` have it.
+    """The synchronous replication setting: a commit is acknowledged once `copies` of the standbys `members` have it.
 
-    With 0, it acknowledges changes that only it has. With too few members, it acknowledges none.
+    If `copies` is 0, the primary waits for no standby. With fewer members than `copies`, all commits block.
     """
 
     members: tuple[int, ...] = ()
@@ -58,27 +57,27 @@ ALONE = CommitQuorum()
 
 
 class DurabilityRecord(Value, frozen=True, kw_only=True):
-    """Every acknowledged change is on the primary, and on at least `setting.copies` of `setting.members`."""
+    """A stored guarantee that each acknowledged commit is on `primary`, and on enough standbys (`setting`)."""
 
     primary: int
     setting: CommitQuorum = ALONE
 
 
 class Adoption(Value, frozen=True, kw_only=True):
-    """An administrator's decision that the data on one node replace all others, as after a restore."""
+    """An administrator's decision that one node's data replaces that of all other replicas, as after a restore."""
 
     node: int
     folder: str = ""
-    """The directory of these data. Empty if they are already in the replica's location."""
+    """The directory that contains the data. Empty if it is already in the replica's location."""
 
 
 class ReplicationRecord(Value, frozen=True, kw_only=True):
-    """What the cluster knows for certain about the replicas of one replicated resource."""
+    """The authoritative replication state of one resource: its data set, generation and durability guarantees."""
 
     data: str = ""
-    """The identity of the data. Empty: no data were created yet."""
+    """The identifier of the data set; empty if none was created yet."""
     durability: tuple[DurabilityRecord, ...] = ()
-    """All records that still hold, the newest last. The setting in force is always that of one of them."""
+    """The durability guarantees that may still apply, newest last. The primary always uses the setting of one."""
     generation: int = 0
     """The highest generation given to a primary."""
     incomplete: tuple[int, ...] = ()
@@ -89,7 +88,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
 
     def relies_on(self, node: int) -> bool:
-        """Return True if a durability record names the replica of this node."""
+        """Return True if the node is the primary or a synchronous standby in any current durability guarantee."""
         return any(node == one.primary or node in one.setting.members for one in self.durability)
 
 
@@ -121,7 +120,7 @@ class Lag(Value, frozen=True, kw_only=True):
 
     @property
     def is_large(self) -> bool:
-        """Return True if clients would notice the time that the replica needs to catch up."""
+        """True if clients would notice the catch-up time: the lag is at least 128 MiB or 60 s."""
         return self.size_bytes >= 128 << 20 or self.age_s >= 60
 
     @property
@@ -131,7 +130,7 @@ class Lag(Value, frozen=True, kw_only=True):
 
 
 class BackupTimes(Value, frozen=True, kw_only=True):
-    """The wall times of the backups of a database, in seconds. 0 means never."""
+    """When a database was last backed up and verified, as Unix times. 0 means never."""
 
     backup_s: float = 0.0
     """When the newest backup finished."""
@@ -164,7 +163,7 @@ DETAIL_TEXTS: Final = ("stall", "progress", "start_fault", "backup_problem")
 
 
 class ReplicaStatus(Value, frozen=True, kw_only=True):
-    """What a node reports about its replica."""
+    """A node's status report about its replica of a resource: data set, replication position and health."""
 
     incarnation: str
     number: int = 0
@@ -186,12 +185,12 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
     request: str = ""
     """ID of the last `ReplicaRequest` for which the replica has restarted, failed to restart, or begun a rebuild."""
     fits: bool = True
-    """False if this replica's data have diverged, so that the primary cannot continue from them."""
+    """False if this replica's data has diverged from the primary's, so that replication cannot resume."""
     followers: tuple[int, ...] = ()
     """The nodes whose replicas follow this primary without a backlog."""
 
     def needs_rebuild(self, data: str) -> bool:
-        """Return True if the replica must be rebuilt before it can follow a primary with these data."""
+        """Return True if the replica needs a full resync before it can follow a primary of the data set `data`."""
         return not (self.complete and self.data == data and self.fits)
 
     @property
@@ -200,5 +199,5 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
         return self.complete and self.is_exact and self.position >= self.highest
 
     def is_intact(self, data: str) -> bool:
-        """Return True if the replica has a full set of these data, and is not known to have lost changes."""
+        """Return True if the replica has a full copy of the data set `data`, and is not known to have lost changes."""
         return self.complete and self.data == data and (not self.is_exact or self.position >= self.highest)

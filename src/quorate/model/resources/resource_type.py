@@ -1,8 +1,8 @@
-"""Defines the manifest of a resource type: what is known without running the type (behaviours 04 §9 and §13).
+"""The manifest of a resource type: its static metadata, like that of an OCF agent (behaviours 04 §9 and §13).
 
-`check_properties` compares given properties with the manifest and returns all problems. `complete_properties` adds the
-defaults, so that a type never gets a missing value. Both functions accept the WSFC name of a property (`CommandLine`)
-and the name in Quorate (`command_line`), in upper or lower case.
+`check_properties` validates properties against the manifest. `complete_properties` also adds the defaults, so that a
+type never gets a missing value. Both accept a property's Quorate name (`command_line`) or its name in Windows Server
+Failover Clustering (`CommandLine`), ignoring case.
 """
 
 from __future__ import annotations
@@ -34,19 +34,19 @@ MAX_NODES: Final = 64
 
 
 KERNEL_ENFORCED_KINDS: Final = frozenset({"process", "address", "unit"})
-"""Handle kinds that the kernel removes within the stop timeout G, even if no Quorate process works (decision 0021,
-design §2). For units it needs systemd or one Quorate process (decision 0162)."""
+"""The kinds of OS objects that the kernel removes within the stop timeout, even if no Quorate process works
+(decision 0021, design §2). For units it needs systemd or one Quorate process (decision 0162)."""
 
 
 DISK_KINDS: Final = frozenset({"file_system", "replicated_disk"})
-"""Handle kinds that the sentinel releases, but for which the kernel guarantees no deadline."""
+"""The kinds of storage objects that the sentinel releases, but for which the kernel guarantees no deadline."""
 
 HANDLE_KINDS: Final = KERNEL_ENFORCED_KINDS | DISK_KINDS | {"unknown"}
 """Everything that `Manifest.handle_kinds` can contain. *unknown* stands for all changes that only the type can undo."""
 
 
 class ResourceClass(enum.IntEnum):
-    """The class of a resource type. The numbers are those of WSFC (behaviours 04 §13)."""
+    """The category of a resource type, numbered as in Windows Server Failover Clustering (behaviours 04 §13)."""
 
     UNKNOWN = 0
     STORAGE = 1
@@ -54,7 +54,7 @@ class ResourceClass(enum.IntEnum):
 
 
 class Characteristic(enum.Flag):
-    """The characteristics of a resource type (behaviours 04 §13). The first six have the numbers of WSFC."""
+    """Capability flags of a resource type, numbered as in Windows Server Failover Clustering (behaviours 04 §13)."""
 
     NONE = 0
     QUORUM = 0x1
@@ -66,7 +66,7 @@ class Characteristic(enum.Flag):
 
 
 class Timeouts(Value, frozen=True, kw_only=True):
-    """The default timeouts of a type for its resources, in milliseconds."""
+    """A resource type's default health check intervals and timeouts, in milliseconds."""
 
     looks_alive_poll_interval_ms: int = 5_000
     is_alive_poll_interval_ms: int = 60_000
@@ -82,13 +82,13 @@ class RequiredDependency(Value, frozen=True, kw_only=True):
 
 
 class Manifest(Value, frozen=True, kw_only=True):
-    """Everything that is known about a resource type without running it.
+    """The static metadata of a resource type: its properties, default timeouts and capabilities.
 
     If `stop_failure_endangers_data` is true and the resource cannot be stopped, the group must not start elsewhere
-    without proof. `handle_kinds` lists what the type uses on its node: `process`, `address`, `unit`, `file_system`, and
-    `unknown` for changes that only its own code can undo, such as routes or files in /etc. The kernel alone can remove
-    only processes and addresses within G, the time allowed for stopping resources. All other kinds require proof by
-    watchdog, reservation or fencing (design §4).
+    without evidence that it has stopped. `handle_kinds` lists what the type uses on its node: `process`, `address`,
+    `unit`, `file_system`, and `unknown` for changes that only the type's code can undo, such as routes or files in
+    /etc. The kernel alone can remove only processes and addresses within the stop timeout. All other kinds require a
+    watchdog, a disk reservation or fencing (design §4).
     """
 
     name: str
@@ -144,7 +144,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     @property
     def required_proof(self) -> ProofLevel:
-        """Return the weakest proof with which a resource may start elsewhere after its node was lost (design §4)."""
+        """The weakest evidence that a lost node has stopped with which a resource may start elsewhere (design §4)."""
         harmless = KERNEL_ENFORCED_KINDS | {
             "replicated_disk"
         }  # the old primary can acknowledge no write (decision 0267)
@@ -157,7 +157,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     @property
     def changes_more(self) -> bool:
-        """Return True if resources change their node in ways that only the code of the type can undo."""
+        """True if the type changes its node in ways that only the type's code can undo, such as adding routes."""
         return not (KERNEL_ENFORCED_KINDS | DISK_KINDS).issuperset(self.handle_kinds)
 
     def allows_copies(self, properties: Mapping[str, PropertyValue]) -> bool:
@@ -168,11 +168,11 @@ class Manifest(Value, frozen=True, kw_only=True):
         return self.can_have_copies and not self.is_replicated and fits
 
     def has(self, characteristic: Characteristic) -> bool:
-        """Return True if the type has all these characteristics."""
+        """Return True if all the flags in `characteristic` are set for this resource type."""
         return characteristic in Characteristic(self.characteristics)
 
     def with_secrets(self, names: Iterable[str]) -> Manifest:
-        """Return the manifest for one resource, in which these properties are secret too, if they may be."""
+        """Return a copy of the manifest with the named properties marked secret, where `may_be_secret` allows that."""
         chosen = {found.name for name in names if (found := self.find(name)) is not None and found.may_be_secret}
         if not chosen:
             return self
@@ -181,7 +181,7 @@ class Manifest(Value, frozen=True, kw_only=True):
         )
 
     def find(self, given_name: str) -> PropertyDefinition | None:
-        """Find a property by its name or WSFC name, ignoring case."""
+        """Find a property definition by its name or its Windows failover cluster alias, ignoring case."""
         folded = given_name.casefold()
         for definition in self.properties:
             if folded in (definition.name.casefold(), definition.reference_alias.casefold()) and folded:
@@ -189,12 +189,12 @@ class Manifest(Value, frozen=True, kw_only=True):
         return None
 
     def key_of(self, given_key: str) -> str:
-        """Return the canonical key of a value: `network@n2` for `Network@n2`. An unknown name is unchanged."""
+        """Normalize the property name in a key: `Network@n2` becomes `network@n2`. An unknown name is unchanged."""
         name, at, node = given_key.partition(AT)
         return f"{found.name}{at}{node}" if (found := self.find(name)) is not None else given_key
 
     def why_same_everywhere(self, definition: PropertyDefinition) -> str:
-        """Return why a property allows no per-node values, or "" if it does."""
+        """Return why a property cannot be overridden per node; empty if it can."""
         if definition.secret:
             return "it is secret"
         if definition.names_own_disk:
@@ -209,17 +209,17 @@ class Manifest(Value, frozen=True, kw_only=True):
 
 
 class Violation(Value, frozen=True, kw_only=True):
-    """A type's own reason to reject a resource's properties, although its manifest allows them."""
+    """A resource type's rejection of property values that passed the manifest's generic validation."""
 
     reason: str
     everywhere: bool
     """True if the properties are invalid on every node. False if only this node cannot run the resource."""
     only_needs_proof: bool = False
-    """True if the resource can run, and `reason` only says why its group requires a stronger proof."""
+    """True if the resource can run, and `reason` only says why its group needs a watchdog or fencing."""
 
 
 def parse_private_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Parse user input for private properties, such as `5s` or `192.0.2.10/24`, into the type's values.
+    """Parse user input for type-specific properties, such as `5s` or `192.0.2.10/24`, into typed values.
 
     An unparsable value is left unchanged, so that `check_properties` reports it.
     """
@@ -243,10 +243,10 @@ def check_properties(
     encrypted: Collection[str] = (),
     common: Collection[str] = (),
 ) -> tuple[Problem, ...]:
-    """Return all problems with the given private properties.
+    """Validate a resource's type-specific properties against the manifest, and return all problems.
 
-    `encrypted` names the secret properties that are set, whose values are not read here. `common` names the common
-    properties, which are also suggested for a misspelled name.
+    `encrypted` names the secret properties that are already set; their values are not checked. `common` names the
+    built-in properties, which are also suggested for a misspelled name.
     """
     kind = manifest.name
     nodes = min(len({node_of(key) for key in given}), MAX_NODES + 1)
@@ -316,7 +316,6 @@ def _is_used(manifest: Manifest, definition: PropertyDefinition, given: Mapping[
 def _unused_problems(
     manifest: Manifest, definition: PropertyDefinition, given: Mapping[str, PropertyValue], where: str
 ) -> list[Problem]:
-    """Return a problem for each value of a property that has no effect with the other values."""
     other, values = definition.only_with or ("", ())
     needs = " or ".join(f"{other}={value}" for value in values)
     return [
@@ -327,17 +326,13 @@ def _unused_problems(
 
 
 def _example(definition: PropertyDefinition) -> str:
-    """Return an example of how to set a property. The CLI does not accept secrets as arguments."""
     if definition.secret:
         return f"--secret-file {definition.name}=FILE"
     return definition.example or f"{definition.name}=VALUE"
 
 
 def given_value(manifest: Manifest, given: Mapping[str, PropertyValue], name: str) -> PropertyValue:
-    """Return the value that is given for the property `name`, under any of its names.
-
-    Return None if the property is not given.
-    """
+    """Return the value in `given` for the property `name`, under any of its aliases; None if it is absent."""
     for given_name, value in given.items():
         definition = manifest.find(given_name)
         if definition is not None and definition.name == name:
@@ -348,9 +343,9 @@ def given_value(manifest: Manifest, given: Mapping[str, PropertyValue], name: st
 def complete_properties(
     manifest: Manifest, given: Mapping[str, PropertyValue], encrypted: Collection[str] = ()
 ) -> dict[str, PropertyValue]:
-    """Return the given values under their canonical names, with defaults for all other properties.
+    """Validate a resource's properties, and return them under their canonical names, with defaults filled in.
 
-    Secret properties are omitted, and node values are kept. Raise Refused with all problems.
+    Secret properties are omitted, and per-node overrides are kept. Raise Refused with all problems.
     """
     problems = check_properties(manifest, given, encrypted=encrypted)
     if has_errors(problems):
@@ -366,7 +361,7 @@ def complete_properties(
 
 
 def secret_values(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return the given secret values under their canonical names. None deletes a secret."""
+    """Return the values of the secret properties in `given`, by canonical name. A value of None deletes the secret."""
     found = ((manifest.find(name), value) for name, value in given.items())
     return {definition.name: value for definition, value in found if definition is not None and definition.secret}
 

@@ -6,9 +6,9 @@ import ipaddress
 
 
 def reserved_as(address: str, subnet: str) -> str:
-    """Return what an address is reserved as, such as `the broadcast address of 192.0.2.0/24`, or "".
+    """Describe an address if it is its subnet's network or broadcast address; otherwise return "".
 
-    `subnet` is any address in the subnet, with a prefix length or mask. An invalid subnet reserves nothing.
+    `subnet` is any address in the subnet, with a prefix length or mask. Invalid input also gives "".
     """
     try:
         own, network = ipaddress.ip_address(address), ipaddress.ip_network(subnet, strict=False)

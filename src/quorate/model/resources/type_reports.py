@@ -6,12 +6,12 @@ from quorate.model.base import Value
 
 
 class TypesStatus(Value, frozen=True, kw_only=True):
-    """The report of one node about resource types."""
+    """A node's report of which resource types it cannot use, and which versions of custom types it has."""
 
     unusable: dict[str, str] = {}
     """The types that this node cannot use, each with the reason."""
     versions: dict[str, str] = {}
-    """The version of the code of each other type that is not a part of Quorate."""
+    """The code version of each usable custom type."""
     received: dict[str, str] = {}
     """The version of each registered type, as this node knew it when it made this report."""
     found: dict[str, str] = {}

@@ -3,7 +3,7 @@
 A unit's effects can reach beyond its cgroup, so there are three cases:
 
 - Killing its cgroup stops the unit.
-- Only its stop commands undo its effects. Its group requires the proof `watchdog`.
+- Only its stop commands undo its effects. Its group then requires a watchdog for failover.
 - The unit is refused, because the cluster could not stop it.
 
 The input is the output of `systemctl show` (org.freedesktop.systemd1(5)).
@@ -20,7 +20,7 @@ from quorate.model.resources.units import SUFFIX, TYPE_PREFIX
 from quorate.model.text.formatting import join_names
 
 Settings = Mapping[str, str]
-"""The properties of one unit. Several commands of one property are separate lines."""
+"""The `systemctl show` properties of one unit. Multiple commands in one property are on separate lines."""
 
 _REQUIRED: Final = ("Requires", "BindsTo")
 _PULLED: Final = (*_REQUIRED, "Wants", "Upholds")
@@ -56,7 +56,10 @@ _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.
 
 
 class UnitAnalysis(LocalValue, kw_only=True):
-    """A unit's member units, and how it must be stopped. The texts continue a sentence after the unit's name."""
+    """Whether a systemd unit can be a cluster resource, and how to stop it and its companion units.
+
+    Each message is a phrase that follows the unit's name.
+    """
 
     refusal: str = ""
     """Why the unit cannot be a resource, and what to use instead."""
@@ -71,13 +74,16 @@ class UnitAnalysis(LocalValue, kw_only=True):
 
 
 def related_units(settings: Settings) -> frozenset[str]:
-    """Return the other units whose settings `analyze_unit` needs, too."""
+    """Return the companion, trigger and mount units of a systemd unit, whose properties `analyze_unit` also needs."""
     mounts = {name for name in _names(settings, *_REQUIRED) if name.endswith(".mount")} - {"-.mount"}
     return frozenset(_parts(settings) | _names(settings, "TriggeredBy") | mounts)
 
 
 def analyze_unit(unit: str, known: Mapping[str, Settings]) -> UnitAnalysis:
-    """Classify a unit. `known` has the settings of the unit and, transitively, of its related units."""
+    """Determine whether a systemd unit can be a cluster resource, and how it must be stopped.
+
+    `known` has the properties of the unit and, transitively, of its related units.
+    """
     own = known[unit]
     if own["LoadState"] == "masked":
         return UnitAnalysis(fault=f"is masked; to use it, run: systemctl unmask {unit}")
@@ -145,7 +151,7 @@ def _need_of_stop(own: Settings, parts: list[str]) -> str:
 
 
 def _parts(settings: Settings) -> set[str]:
-    """Return the units that stop together with a unit. Mere dependencies, such as rpcbind, do not count."""
+    """Return the units that stop together with a unit, excluding plain dependencies such as rpcbind."""
     return _names(settings, "ConsistsOf") | (_names(settings, *_PULLED) & _names(settings, *_TIED))
 
 

@@ -35,11 +35,11 @@ class UnitsStatus(Value, frozen=True, kw_only=True):
     unusable: dict[str, str] = {}
     """Why the node cannot use a unit that it has, as the end of a sentence about the unit. The unit is *missing*."""
     needs_stop: dict[str, str] = {}
-    """Why it is not enough to kill the processes of a unit, in the same form. Its group requires a stronger proof."""
+    """Why killing a unit's processes does not stop it, in the same form. Its group then requires a watchdog."""
 
 
 def is_needed_by_machine(unit: str) -> bool:
-    """Return True if every machine needs the unit, so that it cannot be a resource, which runs on one node."""
+    """Return True for a system unit that every machine needs, such as dbus, and that therefore cannot be a resource."""
     name = unit.removesuffix(SUFFIX)
     return name in _NEEDED or name.startswith(_NEEDED_PREFIXES)
 

@@ -1,4 +1,4 @@
-"""Defines what each node reports about servers that somebody has started outside the cluster (decision 0298)."""
+"""Node reports about servers that were started outside the cluster's control (decision 0298)."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ class UnmanagedServer(Value, frozen=True, kw_only=True):
 
 
 class ServersStatus(Value, frozen=True, kw_only=True):
-    """The report of one node. The keys are the ids of resources."""
+    """A node's report of the servers that run on it outside the cluster's control, keyed by resource id."""
 
     incarnation: str = ""
     running: dict[str, UnmanagedServer] = {}
     stopped: dict[str, UnmanagedServer] = {}
     """The servers that this node has recently stopped."""
     guarded: dict[str, str] = {}
-    """The domain of each virtual machine that this node has looked for, and not found, since it should be online."""
+    """The domain of each virtual machine that should be online, and that this node has verified not to run here."""
     unchecked: tuple[str, ...] = ()
     """The resource types for which the search hangs or fails."""

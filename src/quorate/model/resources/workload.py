@@ -1,7 +1,7 @@
-"""Specs, intents, assignments and status records of groups and resources (design §5).
+"""The records of groups and resources: configuration (spec), desired state (intent), assignment and status.
 
-`model.common_properties` describes the settable fields. `depends_on` has parts that must all be met, each a tuple of
-alternative resource IDs (behaviours 03 §3.2).
+`model.common_properties` describes the settable fields (design §5). `depends_on` is a tuple of clauses that must all be
+met, each a tuple of alternative resource IDs (behaviours 03 §3.2).
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ AlreadyRunningAction = Literal["adopt", "restart", "fail"]
 EmbeddedFailureAction = Literal["none", "log", "recover"]
 GroupState = Literal["online", "offline", "on_hold", "starting", "stopping", "partly_online", "suspended", "failed"]
 Phase = Literal["run", "stop", "hold", "choose"]
-"""What the owner does with a group. *hold*: the owner keeps the group, but runs nothing of it until a reason for the
-hold has changed. *choose*: nothing of the group runs, until the replicas have reported which of them may be primary."""
+"""What the owner does with a group: *run* or *stop* it; *hold* it offline until an obstacle clears; or keep it
+offline while the replicas report their positions, to *choose* a primary."""
 SeparationLevel = Literal["node", "fault_domain", "site"]
 
 
@@ -45,7 +45,7 @@ MAX_STANDBYS: Final = 63
 
 
 class ResourceSpec(Value, frozen=True, kw_only=True):
-    """The specification of a resource (behaviours 05 §4)."""
+    """The configuration of a resource: its type, properties, dependencies and restart policy (behaviours 05 §4)."""
 
     id: str
     name: str
@@ -102,8 +102,8 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     keeps_acknowledged_changes: bool = True
     """False if the type acknowledges changes before a replica has them."""
     required_proof: ProofLevel = "lease"
-    """The proof that the type requires, because the kernel cannot remove all its handles within the stop timeout G
-    (design §4)."""
+    """The evidence that a lost node has stopped which the type requires, because the kernel may be unable to undo
+    all its effects within the stop timeout (design §4)."""
     can_be_suspended: bool = False
     """True if the type allows that the resource is frozen while its node has no lease (design §4 rule 15)."""
     can_have_copies: bool = False
@@ -113,7 +113,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
 
 
 class FailRequest(Value, frozen=True, kw_only=True):
-    """A request to treat a resource as failed, or to restart it. It is valid for one assignment only."""
+    """A request to treat a resource as failed, or to restart it. It expires when the group is reassigned."""
 
     id: str
     number: int
@@ -123,9 +123,9 @@ class FailRequest(Value, frozen=True, kw_only=True):
 
 
 CORE_GROUP: Final = "636f7265-0000-4000-8000-000000000001"
-"""The id of the core group, which has the cluster's own address and name. Every cluster has at most one core group."""
+"""The id of the core group, which holds the cluster's virtual IP and name. A cluster has at most one."""
 CORE_ADDRESS: Final = "636f7265-0000-4000-8000-000000000002"
-"""The id of the resource with the cluster's own address."""
+"""The id of the resource for the cluster's virtual IP."""
 
 
 ALL_INSTANCES: Final = 64
@@ -133,7 +133,7 @@ ALL_INSTANCES: Final = 64
 
 
 class GroupSpec(Value, frozen=True, kw_only=True):
-    """The specification of a group (behaviours 05 §3). `common_properties.groups` describes the settable properties."""
+    """The configuration of a resource group (behaviours 05 §3). `common_properties.groups` describes its fields."""
 
     id: str
     name: str
@@ -180,7 +180,10 @@ class GroupSpec(Value, frozen=True, kw_only=True):
 
     @property
     def is_core(self) -> bool:
-        """Return True for the core group. It starts first, and no other group waits for it (decision 0174)."""
+        """True for the group that holds the cluster's virtual IP.
+
+        It starts first, but delays no other (decision 0174).
+        """
         return self.id == CORE_GROUP
 
     @property
@@ -212,12 +215,12 @@ class Move(Value, frozen=True, kw_only=True):
 
     @property
     def is_immediate(self) -> bool:
-        """Return True if the coordinator moves the group or refuses this request now. Its owner must start nothing."""
+        """True if the move is executed or refused now, not queued. The current owner must then start no resources."""
         return not self.queue and not self.cancels
 
 
 class GroupSetSpec(Value, frozen=True, kw_only=True):
-    """The specification of a group set (behaviours 03 §13, behaviours 05 §8)."""
+    """The configuration of a group set: groups that act as one start dependency (behaviours 03 §13, 05 §8)."""
 
     id: str
     name: str
@@ -235,7 +238,7 @@ class GroupSetSpec(Value, frozen=True, kw_only=True):
 
 
 class GroupIntent(Value, frozen=True, kw_only=True):
-    """The intent of a group (behaviours 03 §5): the desired states (P-1 and P-2), and the requested move."""
+    """The desired state of a group and its resources, with pending requests such as a move (behaviours 03 §5)."""
 
     persistent_state: bool = False
     own_states: dict[str, bool] = {}
@@ -263,7 +266,7 @@ class GroupIntent(Value, frozen=True, kw_only=True):
 
 
 class Reason(Value, frozen=True, kw_only=True):
-    """A reason as data: a code of `model.messages.reasons`, the object concerned, and details for its sentence."""
+    """A structured reason for a decision: a message code from `model.messages.reasons`, and its placeholder values."""
 
     code: str
     node: int = 0
@@ -295,7 +298,7 @@ class Assignment(Value, frozen=True, kw_only=True):
     """The failovers that only searched for a node that can start the group. They count until the group works."""
     clear_failures: int = 0
     at_s: float = 0.0
-    """The coordinator's wall time, in seconds. It is used for delays and for display, never for authority."""
+    """The coordinator's Unix time of the assignment. Used for delays and display, never for leases."""
     drained_from: int = 0
     former: int = 0
     returns_to: int = 0
@@ -309,14 +312,14 @@ class Assignment(Value, frozen=True, kw_only=True):
 
     @property
     def is_moving(self) -> bool:
-        """Return True if the group is on its way to another owner, and the next assignment will say which one."""
+        """True if the group is stopping for a move, or is waiting for the selection of a new primary."""
         return self.phase in {"stop", "choose"}
 
 
 class ResourceFlags(Value, frozen=True, kw_only=True):
-    """Additional reports of the resource type.
+    """Additional status of a resource beyond its state, such as a lock or a partial failure.
 
-    These reports are deleted when nothing of the resource runs any more (behaviours 03 §14).
+    The flags are cleared when the resource has completely stopped (behaviours 03 §14).
     """
 
     embedded: str = ""
@@ -346,14 +349,14 @@ NO_FLAGS: Final = ResourceFlags()
 
 
 class ResourceStatus(Value, frozen=True, kw_only=True):
-    """The owner's report about one resource."""
+    """The status of one resource, as the node that owns its group reports it."""
 
     state: ResourceState
     detail: str = ""
     restarts: int = 0
     """The number of restarts on this node within the period, with the one that is planned."""
     restart_at_s: float = 0.0
-    """The wall time of a restart that waits for its delay, never used for authority. 0.0 means that none waits."""
+    """The Unix time of the next planned restart, or 0.0. Never used for lease decisions."""
     failures: int = 0
     """The number of failures on this node since the counts were last cleared."""
     exhausted: bool = False
@@ -361,7 +364,7 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
     retries: int = 0
     """The number of late retries since the resource last worked for a while."""
     retry_at_s: float = 0.0
-    """The wall time of the planned late retry, never used for authority. 0.0 means that no retry is planned."""
+    """The Unix time of the next retry after all restarts were used up, or 0.0. Never used for lease decisions."""
     changed_at_s: float = 0.0
     """The wall time of the last change of state, by the owner's clock. 0.0 means unknown."""
     is_spare: bool = False
@@ -389,18 +392,18 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
 
     @property
     def completed_restarts(self) -> int:
-        """The number of restarts on this node within the period, without one that waits for its delay."""
+        """The number of restarts on this node within the restart period, excluding one that is still pending."""
         return self.restarts - bool(self.restart_at_s)
 
     @property
     def awaits_check(self) -> bool:
-        """True if the resource has started, but does not work yet: its proven health check has not passed since."""
+        """True if the resource has started, but its health check, which has passed before, has not passed since."""
         check = self.flags.check
         return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
 
     @property
     def awaits_node_check(self) -> bool:
-        """True if the resource is withdrawn until its node passes a check."""
+        """True if a clone instance keeps this resource offline until its node passes a node check."""
         return self.withdrawn is not None and self.withdrawn.code != "server_not_ready"
 
     @property
@@ -410,7 +413,10 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
 
 
 class GroupStatus(Value, frozen=True, kw_only=True):
-    """The owner's report about one group. It is valid for one assignment and one incarnation."""
+    """The status of one group, as its owner reports it.
+
+    It is stale once the group is reassigned or the node restarts.
+    """
 
     group: str
     incarnation: str
@@ -431,7 +437,7 @@ class GroupStatus(Value, frozen=True, kw_only=True):
 
 
 def shown_state(state: ResourceState) -> ShownResourceState:
-    """Map a resource state to the one that users see. Two states are internal to resource types (03 §1)."""
+    """Map an internal resource state for display: `cannot_here` is offline, and `cannot_anywhere` is failed."""
     if state == "cannot_here":
         return "offline"
     if state == "cannot_anywhere":
@@ -455,7 +461,7 @@ def group_state(states: list[ResourceState]) -> GroupState:
 
 
 def should_be_online(spec: ResourceSpec, intent: GroupIntent) -> bool:
-    """Return True if the resource should be online (behaviours 03 §5, P-2)."""
+    """Return True if the resource's desired state, by default that of its group, is online (behaviours 03 §5)."""
     return intent.own_states.get(spec.id, intent.persistent_state)
 
 
@@ -465,7 +471,10 @@ def wants_online(intent: GroupIntent) -> bool:
 
 
 def is_as_desired(members: Iterable[ResourceSpec], intent: GroupIntent, status: GroupStatus) -> bool:
-    """Return True if every resource is in its desired state, is a spare, or has failed and is not critical."""
+    """Return True if every resource of a group is in its desired state.
+
+    Non-critical resources that have failed permanently, and unused alternatives in "or" dependencies, are ignored.
+    """
     return all(
         (known := status.resources.get(spec.id)) is not None
         and (

@@ -1,1 +1,1 @@
-"""Values for users, sessions, secrets, keys and certificates."""
+"""Data types for users, sessions, secrets, keys and certificates."""

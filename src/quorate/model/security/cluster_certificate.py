@@ -1,4 +1,4 @@
-"""The certificate that all nodes present at the cluster's own address (decision 0174)."""
+"""The TLS certificate that all nodes present at the cluster's virtual IP (decision 0174)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ BINDING: Final = "cluster/certificate"
 
 
 class ClusterCertificate(Value, frozen=True, kw_only=True):
-    """The certificate of the cluster's own address, with its private key."""
+    """The TLS certificate for the cluster's virtual IP, with its encrypted private key."""
 
     certificate: str
     """The certificate and the intermediate certificates, as PEM."""
@@ -23,7 +23,6 @@ class ClusterCertificate(Value, frozen=True, kw_only=True):
     """The addresses and DNS names for which the certificate was issued or verified."""
     expires_s: float
     keys_number: int
-    """The number of the shared keys when the private key was generated or imported. Nodes evicted later know the
-    private key."""
+    """The generation of the shared keys when the private key was created or imported. Nodes evicted later know it."""
     from_site: bool = False
     """True if an administrator supplied the certificate, False if the cluster issued it."""

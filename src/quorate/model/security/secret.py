@@ -16,7 +16,7 @@ class Secret(Value, frozen=True, kw_only=True):
 
     @property
     def missing(self) -> bool:
-        """Return True if a backup did not contain the value, and nobody has set it since the restore."""
+        """True if the secret has no value, because it was restored from a backup without secrets and not set since."""
         return not self.sealed
 
 

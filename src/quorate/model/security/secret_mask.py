@@ -28,7 +28,7 @@ class SecretMask:
     """Replaces secrets with `***`, including their URL, JSON, shell and base64 encodings."""
 
     def __init__(self, parts: Iterable[str] = ()) -> None:
-        """`parts` come from `secret_rule.secret_parts`. Each of them has only one line."""
+        """Create a mask for the single-line secret strings in `parts`, as `secret_rule.secret_parts` returns them."""
         self.parts = tuple(dict.fromkeys(parts))
         self._forms = sorted({form for part in self.parts for form in _forms(part) if len(form) > 1})
         self._longest = max(map(len, self._forms), default=0)
@@ -90,9 +90,10 @@ class MaskedStream:
 
 
 def complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
-    """Decode output that was read up to `limit` bytes, and drop the line that the limit cut.
+    """Decode program output that was truncated at `limit` bytes, dropping the partial line.
 
-    That line could contain part of a secret. With `keep_tail`, the data are the tail of the output.
+    That line could contain part of a secret. With `keep_tail`, `data` is the end of the output, so the first line is
+    dropped.
     """
     if len(data) < limit:
         return data.decode(errors="replace")
@@ -111,7 +112,6 @@ def _longest_prefix(data: bytes, forms: Sequence[bytes]) -> int:
 
 
 def _forms(part: str) -> Iterator[bytes]:
-    """Yield the common encodings of a string."""
     in_shells = (part.replace("'", "'\\''"), part.replace("'", "'\"'\"'"))
     spaced = (" ".join(part.split()), "".join(part.split()))
     for text in (part, *in_shells, *spaced, repr(part)[1:-1], json.dumps(part)[1:-1]):

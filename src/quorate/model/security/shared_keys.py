@@ -27,7 +27,7 @@ def split_pem_bundle(bundle: str) -> list[str]:
 
 
 class KeyRotation(Value, frozen=True, kw_only=True):
-    """The latest rotation of the shared keys."""
+    """The state of the latest rotation of the keys that all nodes share."""
 
     number: int
     """The rotation's sequence number, which nodes store with the keys."""
@@ -37,7 +37,7 @@ class KeyRotation(Value, frozen=True, kw_only=True):
 
 
 class KeyStatus(Value, frozen=True, kw_only=True):
-    """One node's progress: it has completed `step` of rotation `number`."""
+    """One node's progress in a key rotation: it has completed `step` of rotation `number`."""
 
     number: int
     step: KeyStep
@@ -48,7 +48,7 @@ class KeyStatus(Value, frozen=True, kw_only=True):
 
 
 class SharedKeys(Value, frozen=True, kw_only=True):
-    """One set of shared keys. Certificates and keys are PEM. `heartbeat_key` is hexadecimal."""
+    """One generation of the keys that all nodes share. Certificates and CA keys are PEM; `heartbeat_key` is hex."""
 
     number: int
     node_authority: str
@@ -79,7 +79,7 @@ class NodeKeys(Value, frozen=True, kw_only=True):
 
 
 def next_rotation(last: KeyRotation | None) -> KeyRotation:
-    """Return the record that starts a new rotation. An unfinished one is abandoned."""
+    """Return the initial state of the key rotation that follows `last`, abandoning `last` if it is unfinished."""
     return (
         KeyRotation(number=2)
         if last is None

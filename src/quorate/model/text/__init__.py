@@ -1,1 +1,1 @@
-"""Parse and format values for people, and limit the rate of log lines."""
+"""Parse and format human-readable values, and rate-limit log lines."""

@@ -23,9 +23,9 @@ def example_of(unit: str) -> str:
 
 
 def parse_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
-    """Parse a duration or size into `unit`, as an integer if possible. Return None if it is invalid.
+    """Parse a duration or size such as `5s` or `2GiB`, and convert it to `unit`. Return None if it is invalid.
 
-    A number without a unit is in the unit `bare`, or else in `unit`.
+    A number without a suffix is read in the unit `bare`, which defaults to `unit`. A whole result is an int.
     """
     found, scale = _AMOUNT.fullmatch(text.strip()), _scale(unit)
     if found is None or (given := _OTHER_NAMES.get(found[2], found[2]) or bare or unit) not in scale:

@@ -20,9 +20,9 @@ def without_error_codes(text: str) -> str:
 
 
 def readable(word: str) -> str:
-    """Format an API identifier, such as the state `partly_online`, for display.
+    """Format an API identifier for display, by replacing underscores with spaces: `partly online`.
 
-    Users and scripts see the same word for a state. docs/reference/states.md explains all states.
+    Users and scripts thus see the same word for a state. docs/reference/states.md explains all states.
     """
     return word.replace("_", " ")
 
@@ -39,7 +39,7 @@ def pluralize(number: int, noun: str) -> str:
 
 
 def state_phrase(state: str) -> str:
-    """Return the words that follow the name of a group or resource in this state, such as `is online`."""
+    """Return a verb phrase for a group or resource state, such as `is online` or `has failed`."""
     return "has failed" if state == "failed" else f"is {readable(state)}"
 
 
@@ -69,7 +69,7 @@ def times(number: int) -> str:
 
 
 def printable_text(text: str) -> str:
-    """Return the text as one line that contains only printable characters."""
+    """Escape all non-printable characters, including newlines, so that the text is safe for terminals and logs."""
     if text.isprintable():
         return text
     return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)

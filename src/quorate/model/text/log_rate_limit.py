@@ -1,4 +1,4 @@
-"""Rate-limit log lines by kind, so that nobody can flood older lines out of a log."""
+"""Rate-limit log lines by kind, so that a flood of messages cannot push older lines out of a log."""
 
 from __future__ import annotations
 

@@ -43,9 +43,9 @@ class SavedCluster(Value, frozen=True, kw_only=True):
     networks_without_heartbeats: tuple[str, ...] = ()
     """Names of the networks whose role excludes heartbeats."""
     epoch: int = 0
-    """An epoch on the newest timeline that this node knows (`core.authority.forced_epoch`); 0 if it knows none."""
+    """A coordinator epoch that identifies the latest forced quorum known to this node; 0 if there is none."""
     abandoned: bool = False
-    """True if this node's etcd member belongs to an older timeline and must not run."""
+    """True if this node's etcd member has data from before a forced quorum, and so must not run."""
 
 
 def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:

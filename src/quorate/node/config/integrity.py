@@ -18,7 +18,7 @@ from quorate.ports.secret_keys import CannotDecrypt
 
 
 def check_files(file_paths: FilePaths, identity: Identity, saved: SavedCluster) -> tuple[Problem, ...]:
-    """Return the problems of this node's files, except the identity and node list that the caller has loaded."""
+    """Validate this node's keys and certificates, and that the node list includes it. Return all problems."""
     found: list[Problem] = []
     if identity.node not in {spec.node for spec in saved.nodes}:
         where = str(file_paths.identity)

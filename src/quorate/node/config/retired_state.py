@@ -49,7 +49,6 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
 
 
 def _free_path(directory: Path, name: str) -> Path:
-    """Return an unused path for `name` in `directory`, with a numeric suffix if needed."""
     path, number = directory / name, 1
     while path.exists():
         number += 1

@@ -23,7 +23,7 @@ from quorate.model.problems import Problem, Refused, error, quoted, similar_name
 
 
 class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Settings of one node. `DESCRIPTIONS` says what each of them means, and docs/reference/node-toml.md says more."""
+    """The settings in node.toml. See `DESCRIPTIONS` and docs/reference/node-toml.md for their meaning."""
 
     api_port: int = 7400
     heartbeat_port: int = 7401

@@ -1,9 +1,8 @@
 """Start this node's etcd member and promote it to a voter (design §3).
 
-A joining node can run groups before it has a member; it gets the member and its vote in the background. The member is
-added as a learner and the node's vote is recorded as pending. Rule 4 (design §4) then counts both with and without this
-vote. When the learner has caught up, it is promoted and recorded as a voter. Each step is retried until it succeeds,
-and a previous daemon may already have done some of them.
+A joining node can run groups before it has a member. In the background, the member is added as a learner and its vote
+is recorded as pending, so that quorum decisions must hold both with and without that vote (rule 4, design §4). Once
+caught up, the learner is promoted and recorded as a voter. Each step is idempotent and retried until it succeeds.
 """
 
 from __future__ import annotations
@@ -44,8 +43,8 @@ for 5 s."""
 
 EAGER_CHECKS = 10
 SLOW_CHECK_EVERY = 30
-"""A node without a vote checks `EAGER_CHECKS` times after each relevant change, then only once in this many steps.
-Each check adds an entry to every member's Raft log."""
+"""After a relevant change, a non-voting node queries the member list in `EAGER_CHECKS` iterations, then only once in
+this many. Each query adds an entry to every member's Raft log."""
 
 MAX_ARCHIVES = 3
 """How many data directories of removed members are kept. Each may be as large as the whole store."""
@@ -102,7 +101,7 @@ def archived_directories(data_dir: Path) -> list[Path]:
 
 
 def never_voted_file(data_dir: Path) -> Path:
-    """Return the path of the marker that exists until the member first gets a vote."""
+    """Return the path of the marker file that exists until the etcd member is first promoted to voter."""
     return data_dir.with_name(f"{data_dir.name}.never-voted")
 
 
@@ -127,7 +126,7 @@ def archive_directory(data_dir: Path, never_voted: Path) -> str:
 
 
 class LocalMember:
-    """Starts this node's etcd member and obtains a vote for it."""
+    """Starts this node's etcd member and promotes it from learner to voter."""
 
     def __init__(
         self,
@@ -136,10 +135,9 @@ class LocalMember:
         may_start: Callable[[], Awaitable[bool]],
         on_archived: Callable[[], None],
     ) -> None:
-        """Store the callbacks.
+        """`may_start` returns False if the data on disk forbids starting the etcd member.
 
-        `may_start` returns False if the data on disk forbids a start. `on_archived` is called after a removed member's
-        directory has been archived.
+        `on_archived` is called after a removed member's data directory has been archived.
         """
         self._context = context
         self._view = context.view
@@ -164,7 +162,7 @@ class LocalMember:
         return self._file_paths.store / member_name(self._identity.node)
 
     async def start(self) -> None:
-        """Wait for the sentinel's process report, then start the member unless its data forbids that."""
+        """Start the etcd member once the sentinel has listed the running processes, unless its data is unsafe."""
         while not self._context.processes:
             await self._context.stepped()
         if self._is_abandoned:
@@ -190,7 +188,10 @@ class LocalMember:
         return True
 
     async def start_empty(self, members: tuple[Member, ...]) -> None:
-        """Archive the member's data and restart it with the same ID. Only safe for a learner, or one of two voters."""
+        """Archive the etcd member's data directory, and restart the member empty with the same ID.
+
+        Only safe for a learner, or for one of two voters.
+        """
         self._context.send_to_sentinel(EndProcess("etcd"))
         await asyncio.sleep(STEP_PAUSE_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
@@ -221,7 +222,7 @@ class LocalMember:
         )
 
     async def run(self) -> None:
-        """Obtain a vote whenever this node lacks one and should have one. Never returns."""
+        """Run forever, adding and promoting this node's etcd member whenever the node should vote but does not."""
         message, inputs, idle_steps, is_under_way = "", self._inputs(), 0, False
         while True:
             idle_steps = 0 if is_under_way or inputs != self._inputs() else idle_steps + 1
@@ -247,7 +248,6 @@ class LocalMember:
         return known is None or known.record.vote_pending or (bool(known.record.weight) and has_room)
 
     def _has_work(self) -> bool:
-        """Return True if this node may get a member, or must clean up after one."""
         return (
             self._has_voter_slot()
             or bool(self._view.node_intent(self._identity.node).rebuild)
@@ -255,14 +255,14 @@ class LocalMember:
         )
 
     def _inputs(self) -> object:
-        """Return the state that must change before the member list is queried again. A failover frees no vote."""
+        """Return the state whose change triggers a new query of etcd's member list."""
         view = self._view
         return (
             view.position if self._has_voter_slot() else (view.authority.voters, view.node_intent(self._identity.node))
         )
 
     async def _advance(self, known: Versioned[NodeSpec]) -> str:
-        """Take the next step toward this node's vote. Return why there is nothing to do, or ""."""
+        """Perform the next step of adding and promoting the etcd member. Return what blocks it, or ""."""
         spec = known.record
         members = await self._etcd_client.members(timeout_s=self._etcd_client.short_timeout_s)
         url = f"https://{self._peer(spec)}"
@@ -322,10 +322,6 @@ class LocalMember:
         return False
 
     async def _withdraw_rebuild_request(self) -> None:
-        """Withdraw the rebuild request once the old member is removed and its directory archived.
-
-        The node then gets a new member like any other node without one.
-        """
         known = self._view.node_intents.get(self._identity.node)
         if known is not None and known.record.rebuild:
             key = f"{keys.INTENT_NODE}{self._identity.node}"
@@ -333,7 +329,7 @@ class LocalMember:
             await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(renewed))])
 
     async def _archive_directory(self) -> str:
-        """Archive the directory of a member that was removed from etcd. It is never reused (design §3)."""
+        """Archive the data directory of a removed etcd member. Such a directory is never reused (design §3)."""
         if "etcd" in self._context.processes or not self._stop_sent:
             # Otherwise the sentinel would restart the member after it exits, with a new directory.
             self._context.send_to_sentinel(EndProcess("etcd"))
@@ -349,10 +345,7 @@ class LocalMember:
         return never_voted_file(self.data_dir)
 
     def _initial(self, own: NodeSpec, members: tuple[Member, ...]) -> tuple[tuple[str, str], ...]:
-        """Return the name and peer address of every member.
-
-        Only this node's own member may have no name yet, because it has never started.
-        """
+        """Return etcd's `--initial-cluster` as (name, peer address) pairs. Only the local member may be unnamed."""
         return tuple(
             (m.name or member_name(own.node), m.peerURLs[0].removeprefix("https://"))
             for m in sorted(members, key=lambda member: member.id)

@@ -1,7 +1,7 @@
-"""Keep an etcd member with a rolled-back disk from voting, and remember the other members' log positions.
+"""Keep an etcd member whose disk was rolled back (restored from an old image) from voting.
 
-`core.quorum.member_rollback` decides whether a member may run. This module reads the member's last log position from
-disk and reports it to the sentinel, which sends it in heartbeats. It also saves the positions from other nodes'
+`core.quorum.member_rollback` decides whether a member may run. This module reads the member's last Raft log position
+from disk and passes it to the sentinel, which sends it in heartbeats. It also saves the positions from other nodes'
 heartbeats. After all nodes lose power, only the saved positions can reveal an outdated disk.
 """
 
@@ -47,7 +47,7 @@ COMPARE_TIMEOUT_S: Final = 10.0
 
 
 class BlockedMember(Value, frozen=True, kw_only=True):
-    """Why an etcd member must not run until an administrator has decided. Survives a restart of the node."""
+    """The persisted reason why the local etcd member must not start until an administrator intervenes."""
 
     ahead_of: tuple[int, ...] = ()
     differs: str = ""
@@ -101,20 +101,20 @@ class MemberAge:
 
     @property
     def needs_rebuild(self) -> bool:
-        """True if the member cannot run, and has no changes that an administrator must review first."""
+        """True if the etcd member must be rebuilt, and has no unique changes for an administrator to review."""
         return not isinstance(self.blocked_by, LogAhead) and (self.is_corrupt or self.blocked_by is not None)
 
     def last_seen_log(self, node: int) -> MemberLog | None:
-        """Return the newest log position that this node has seen of another node's member."""
+        """Return the latest Raft log position received for a node's etcd member, or None."""
         return self._seen.get(node)
 
     def mark_corrupt(self, what: str) -> None:
-        """Record that the member's files are corrupt, so that other nodes do not take them for the newest data."""
+        """Mark the etcd member's files as corrupt, so that peers do not treat them as the most recent data."""
         self.damage = what
         self._context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
 
     async def may_start(self) -> bool:
-        """Return True if the member may start with the data on its disk, as far as the other voters know."""
+        """Return True if the local etcd member may start: its data is not known to be rolled back or diverged."""
         removals = self._removals
         return await self._check_disk(removals) and removals == self._removals
 
@@ -175,27 +175,22 @@ class MemberAge:
         return False
 
     def _other_voters(self) -> tuple[int, ...]:
-        """Return the other nodes that vote."""
         return tuple(spec.node for spec in self._context.nodes() if spec.votes and spec.node != self._node)
 
     def _voters(self) -> int:
-        """Return the number of all votes: those of the nodes, and the vote of the quorum resource."""
         return len(self._other_voters()) + 1 + self._context.quorum_spec.votes
 
     def _has_to_compare(self, heard: Collection[Heard]) -> bool:
-        """Return True if this node's stopped member must be compared with a store that works without it.
+        """Return True if the stopped etcd member's data must be compared with the running etcd cluster.
 
-        A member that was already compared restarts immediately, unless the other nodes prove that they do not need it.
+        A member that was already compared restarts immediately, unless the others have a majority without it.
         """
         return has_majority_without_member(heard, self._voters()) or (
             not self._compared and seems_quorate_while_stopped(heard, self._voters())
         )
 
     async def _compare(self) -> None:
-        """Block the member if its disk does not match the store.
-
-        If the store does not respond, the next call retries.
-        """
+        """Block the etcd member if its disk does not match the cluster. If etcd is unavailable, do nothing."""
         removals = self._removals
         try:
             previous = self._own is not None and not await self._is_listed(self._own.member)
@@ -207,10 +202,10 @@ class MemberAge:
             await self._block_member(LogAhead(()) if ahead else OlderLog(()))
 
     def record_progress(self, member: int, last_entry: int, *, led: bool) -> None:
-        """Record the running member's log position, and whether it has a leader.
+        """Record the running etcd member's Raft log position, and whether it has a leader.
 
-        The sentinel gets each position one call later, when the entry is certainly on disk: etcd counts an entry
-        shortly before writing it.
+        Each position is passed to the sentinel one call later, when the entry is certainly on disk: etcd counts an
+        entry shortly before writing it.
         """
         before, self._last_progress = self._last_progress, MemberLog(f"{member:x}", last_entry)
         self._had_leader, self.damage = led, ""
@@ -220,13 +215,13 @@ class MemberAge:
             self._context.send_to_sentinel(MemberProgress(before, in_use=True, led=led))
 
     def ended(self) -> None:
-        """Report to the sentinel that the member's process has exited."""
+        """Notify the sentinel that the etcd member's process has exited."""
         if self._last_progress is not None:
             self._last_progress, self._had_leader = None, False
             self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
 
     def problem(self) -> str:
-        """Describe what is wrong with the member's disk, or return "" if nothing is."""
+        """Return a message that says why the etcd member is blocked from running, or "" if it is not blocked."""
         match self.blocked_by:
             case None:
                 return ""
@@ -255,7 +250,7 @@ class MemberAge:
                 )
 
     def on_member_removed(self) -> None:
-        """Forget the previous member, after it was removed from etcd and its directory archived."""
+        """Reset all state after the local member was removed from etcd and its data directory archived."""
         self._removals += 1
         self.damage = ""
         self._blocked_file.unlink(missing_ok=True)
@@ -303,19 +298,19 @@ class MemberAge:
             self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _has_leader(self) -> bool:
-        """Query the member now: since its last response, it may have elected a leader that needs it."""
+        """Query etcd directly: since its last response, the member may have elected a leader that needs it."""
         try:
             return bool((await self._context.etcd_client.status(self._context.own_member_url())).leader)
         except EtcdError:
             return self._had_leader
 
     async def block_diverged(self, what: str) -> None:
-        """Stop and block the running member, because its data differs from the majority's."""
+        """Stop the local etcd member and block its restart, because its data differs from the majority's."""
         await self._block_member(DifferentData(what))
         self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _block_member(self, found: OlderLog | LogAhead | DifferentData) -> None:
-        """Block this node's member and persist the reason, except for an outdated disk: the next start detects that."""
+        """Block the etcd member and persist the reason. A rollback is not persisted: each start detects it."""
         self.blocked_by, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
         log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")
@@ -334,12 +329,12 @@ class MemberAge:
 
 
 def blocked_member_file(data_dir: Path) -> Path:
-    """Return the path of the file that says why a member must not run. Without this file, it may run."""
+    """Return the path of the marker file that blocks the etcd member from starting and holds the reason."""
     return data_dir.with_name(f"{data_dir.name}.kept-down")
 
 
 def load_blocked_reason(path: Path) -> LogAhead | DifferentData | None:
-    """Return why a previous daemon blocked the member, or None if it may run."""
+    """Return the persisted reason why the etcd member must not start, or None if it may start."""
     try:
         found = decode(path.read_bytes(), BlockedMember, str(path))
     except FileNotFoundError:

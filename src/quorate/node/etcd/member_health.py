@@ -1,12 +1,11 @@
 """Monitor this node's etcd member, and report to the cluster if it fails (decision 0077).
 
-The store survives the failure of one member, so this node can write its report through the others. The report is
-guarded by this node's membership and by the previous report (rule 14), and is written only when it changes.
+etcd survives the failure of one member, so this node writes its status record through the other members. The write
+happens only on a change, and is a compare-and-swap on this node's membership record and the previous status (rule 14).
 
-etcd does not notice a changed value on its disk. So a member that started while this daemon runs is not trusted until
-its data has been compared. Until then, this node queries the other members first, if it hears another node.
-
-`control.queries.status` and `control.nodes.rebuild_member` use the reports.
+etcd does not detect silent corruption on its disk. So a member that started while this daemon runs is not trusted until
+its data has been compared with the other members'. Until then, this node prefers the other members for reads, if
+another node is reachable.
 """
 
 from __future__ import annotations
@@ -70,7 +69,7 @@ class MemberHealthTask:
         *,
         full_disks: Callable[[], tuple[FullDisk, ...]] = tuple,
     ) -> None:
-        """Set up the checks. `lost_changes` returns a problem if the store lacks changes that this node has read."""
+        """`lost_changes` returns a problem if etcd has lost changes that this node has already read."""
         self._context = context
         self._view = context.view
         self._store = context.store
@@ -110,7 +109,7 @@ class MemberHealthTask:
                 continue  # store problems are reported elsewhere; the next check writes the report
 
     async def check(self) -> None:
-        """Check this node's etcd member, and write its report if that has changed. Raises StoreError."""
+        """Check this node's etcd member, and update its status record on a change. Raises StoreError."""
         endpoint = self._context.own_member_url()
         await self._ports.check()
         if self._old_log_bytes is None:
@@ -169,9 +168,9 @@ class MemberHealthTask:
             self._health.record_check(self._now(), responded=True)
 
     def _is_quiet(self) -> bool:
-        """Return True if the member's status cannot have changed, as far as this node can tell.
+        """Return True if the status request to the etcd member can be skipped because nothing has changed.
 
-        The other nodes learn the member's log position only with its second response (`MemberAge.looked`).
+        Two responses at the same revision are needed, because heartbeats carry the log position one response late.
         """
         context, revision = self._context, self._view.position.revision
         return (
@@ -196,9 +195,9 @@ class MemberHealthTask:
             self._trust(False)
 
     def problem(self) -> Problem | None:
-        """Return a problem if the member's data differs from the others' and the store does not show that yet.
+        """Return a problem if the etcd members' data differs and no status record reports that yet, else None.
 
-        A node whose member has different data may never be admitted, and then cannot write its report.
+        A node whose member has different data may never be admitted, and then cannot write its status record.
         """
         known, name = self._view.store_member_status(self._node), self._context.own_spec().name
         if not self._disagrees or (known is not None and known.data_difference):
@@ -211,7 +210,6 @@ class MemberHealthTask:
             self._trust_changed()
 
     async def _compare(self, endpoint: str) -> None:
-        """Compare the data of this node's member with the data of the other members, at the same revision."""
         revision = self._view.position.revision
         if not revision:
             return
@@ -280,7 +278,7 @@ class MemberHealthTask:
         await self._store.commit(guards, [Put(key, encode(status))])
 
     def _election_ms(self, reported_ms: int) -> int:
-        """Return the member's election timeout for the report. The next member restarts only when this one works."""
+        """Return the election timeout to report. In a rolling restart, the next etcd member waits for it."""
         if not self._responses:
             return reported_ms
         found_ms = election_ms_of(self._pid)
@@ -293,7 +291,7 @@ class MemberHealthTask:
 
 
 def election_ms_of(pid: int) -> int:
-    """Return the election timeout on the command line of a member; 0 if it does not run."""
+    """Return `--election-timeout` from an etcd process's command line, or 0 if the process has exited."""
     try:
         found = re.search(rb"--election-timeout=(\d+)", Path(f"/proc/{pid}/cmdline").read_bytes())
     except OSError:
@@ -317,7 +315,6 @@ def _size(path: Path) -> int:
 
 
 def _tail(path: Path, old_bytes: int) -> list[str]:
-    """Return the last lines of a log after its first `old_bytes`. Return nothing if the log cannot be read."""
     try:
         with path.open("rb") as file:
             size = file.seek(0, os.SEEK_END)

@@ -34,7 +34,7 @@ class MemberRebuild:
     """Automatically rebuilds this node's etcd member if its data is unusable."""
 
     def __init__(self, context: NodeContext, age: MemberAge, api: Context, member: LocalMember) -> None:
-        """Set up the task. `api` is the context in which it runs commands."""
+        """`api` is the request context with which the rebuild command is executed."""
         self._context = context
         self._api = api
         self._view = context.view
@@ -44,13 +44,13 @@ class MemberRebuild:
         self._cooldown_until = 0.0
 
     async def run(self) -> None:
-        """Check once a second whether the member must be rebuilt. Never returns."""
+        """Check once a second whether the local etcd member must be rebuilt. Never returns."""
         while True:
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             await self.check(boot_time_s())
 
     async def check(self, now: float) -> None:
-        """Start a rebuild if it is needed and safe."""
+        """Start rebuilding the local etcd member if its data is unusable and the other voters' data is intact."""
         context, is_damaged = self._context, self._age.is_corrupt
         if not self._age.needs_rebuild or (is_damaged and now < self._cooldown_until):
             return
@@ -67,7 +67,7 @@ class MemberRebuild:
         return self._age.problem() or self._age.damage
 
     async def _resync_from(self, other: NodeSpec) -> bool:
-        """Restart the member empty. With two voters, one cannot remove the other, but it has every change."""
+        """Restart the etcd member empty. With two voters neither can be removed, but the peer has every change."""
         context = self._context
         urls = {context.own_spec().peer_url, other.peer_url}
 
@@ -85,7 +85,6 @@ class MemberRebuild:
         return True
 
     async def _may_rebuild(self) -> bool:
-        """Return True if nothing forbids the rebuild, and all other voters have the same data."""
         view = self._view
         why = rebuild_obstacle(
             view, self._context.node, self._context.membership.incarnation, self._context.wall_time_s()
@@ -111,10 +110,7 @@ class MemberRebuild:
         return len(digests) == 1
 
     async def _request_rebuild(self) -> bool:
-        """Request the rebuild of this node's member, as `quorate node rebuild-member` does.
-
-        The change names this node as its author.
-        """
+        """Run the equivalent of `quorate node rebuild-member` for this node. Return False if that fails."""
         # Import the command code lazily, in a thread, so that the daemon starts fast.
         await in_thread(importlib.import_module, "quorate.control.nodes.rebuild_member")
         from quorate.control.execution import executor

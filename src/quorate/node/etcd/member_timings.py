@@ -1,4 +1,4 @@
-"""Restart this node's etcd member with the timings of another profile (`core.timings.member_timings`)."""
+"""Restart the local etcd member with new timeouts after the cluster's timing profile has changed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ CHECK_INTERVAL_S: Final = 1.0
 
 
 class MemberTimingsTask:
-    """Restarts this node's etcd member in its turn. On the coordinator, also records that the change is complete."""
+    """Performs this node's part of the rolling restart of etcd after the timing profile has changed.
+
+    On the coordinator, it also records that all members have restarted.
+    """
 
     def __init__(self, context: NodeContext, member: LocalMember) -> None:
         self._context, self._view, self._member = context, context.view, member
@@ -39,7 +42,10 @@ class MemberTimingsTask:
                 log.retry("timings", detail=f"the new profile is not in force yet: {problem}")
 
     async def step(self) -> None:
-        """Restart the member if it is its turn, and record a completed profile change. Raises StoreError."""
+        """Restart the local etcd member if it is next in the rolling restart. Raises StoreError.
+
+        On the coordinator, also mark the new timing profile as applied once all members use it.
+        """
         context, view, known = self._context, self._view, self._view.cluster
         if known is None or context.report is None or not context.is_up():
             return

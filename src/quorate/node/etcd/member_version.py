@@ -37,7 +37,7 @@ QUIET_INTERVAL_S: Final = 60.0
 
 
 class MemberVersionTask:
-    """Keeps `Software.etcd` of this node up to date."""
+    """Reports this node's installed and running etcd versions, and restarts its member during an upgrade."""
 
     def __init__(self, context: NodeContext, member: LocalMember) -> None:
         self._context, self._view, self._member = context, context.view, member
@@ -65,7 +65,7 @@ class MemberVersionTask:
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 
     async def step(self, now_s: float) -> None:
-        """Refresh the versions that are due, restart the member if an upgrade requires it, and save the versions."""
+        """Refresh and save the etcd versions, and restart the local member if a rolling upgrade requires it."""
         context, pid = self._context, self._context.processes.get("etcd", 0)
         if now_s >= self._check_binary_at_s:
             self._check_binary_at_s = now_s + INSTALLED_INTERVAL_S
@@ -82,7 +82,7 @@ class MemberVersionTask:
         await self._save()
 
     def _is_unsettled(self) -> bool:
-        """Return True if a member's version or the data format may change soon, or is not known yet."""
+        """Return True if an etcd member's version or the data format version is unknown or about to change."""
         known, installed = etcd_versions(self._view), self._report.installed
         return {*known.members.values()} != {installed} or numbers(known.data) != numbers(installed)[:2]
 
@@ -113,7 +113,10 @@ class MemberVersionTask:
                         self._set_report(replace(self._report, of_quorum_resource=version))
 
     async def _restart(self, pid: int) -> None:
-        """Restart the member with the installed version, or cancel the restart. No other node upgrades meanwhile."""
+        """Restart the etcd member with the installed version, or cancel the restart if it is unsafe.
+
+        No other node upgrades meanwhile.
+        """
         context, view, report = self._context, self._view, self._report
         has_member = bool(context.own_member_url())
         if self._file is None or (has_member and (pid != self._queried_pid or pid == self._restarted_pid)):
@@ -138,7 +141,7 @@ class MemberVersionTask:
             self._set_report(replace(report, restarts=False))
 
     async def _do_others_respond(self) -> bool:
-        """Query the other members directly. The store shows a member's failure only after 8 s."""
+        """Query the other etcd members directly, because their status records show a failure only after 8 s."""
         try:
             urls = self._context.other_member_urls().values()
             return all([(await self._context.etcd_client.status(url)).leader for url in urls])

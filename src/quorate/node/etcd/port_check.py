@@ -23,7 +23,7 @@ class PortCheck:
         """The name of the program that occupies the port."""
 
     async def check(self) -> None:
-        """Check the member's ports once, and update `port` and `program`."""
+        """Check whether another program listens on the etcd member's ports, and update `port` and `program`."""
         processes = self._context.processes
         process = processes.get("etcd", 0) if processes else -1  # -1: the sentinel has not reported yet
         is_missing = not process and ((own := self._context.own_spec()).votes or own.vote_pending)

@@ -23,7 +23,7 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import etcd_environment
 
 ACCEPTED_RELEASES: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
-"""The releases that `check_version` accepts, in words."""
+"""The releases that `check_version` accepts, as text for error messages."""
 
 VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
@@ -79,7 +79,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
 
 
 def check_etcd_of_node(file_paths: FilePaths, settings: Settings, name: str) -> CheckedEtcd:
-    """Run `check_etcd`, and check that the step from the last known etcd versions is safe."""
+    """Run `check_etcd`, and also reject an unsafe upgrade or downgrade from the cluster's etcd versions."""
     found = check_etcd(settings)
     steps = version_change_problems(load_versions(file_paths.etcd_versions), name, found.version)
     return CheckedEtcd(found.version, (*found.problems, *steps))

@@ -64,7 +64,7 @@ async def fetch_members(
 
 
 def peer_list(members: Iterable[Member]) -> PeerList:
-    """Return the members' names and peer addresses in the form that a new member needs.
+    """Return etcd's `--initial-cluster` list for a new member, as (name, peer address) pairs.
 
     Only the quorum resource's member may lack a name, if it has never run.
     """

@@ -1,7 +1,7 @@
-"""Change etcd's voters on the coordinator, one step at a time, as `core.quorum.votes` decides (design §3).
+"""Change etcd's voting members from the coordinator, as `core.quorum.votes` decides (design §3).
 
-Each vote record is guarded by the coordinator's epoch and by the record that it replaces. A membership change may
-safely be requested twice. The next check shows whether etcd has applied it.
+Changes are made one at a time. Each write of a vote is a compare-and-swap on the coordinator's record and on the
+previous value. An etcd membership change may safely be requested twice; the next check shows whether it was applied.
 """
 
 from __future__ import annotations
@@ -42,14 +42,14 @@ class VoterTask:
     """Changes etcd's voters while this node is the coordinator."""
 
     def __init__(self, context: NodeContext, record_open: Callable[[], str]) -> None:
-        """Set up the task. `record_open` returns why the light witness's record is not closed yet, or ""."""
+        """`record_open` returns "" if the light witness cannot let a node continue alone, else a message."""
         self._context = context
         self._record_open = record_open
         self.wait_reason = ""
         """Why a change of votes is delayed. Empty if no change is delayed."""
 
     async def run(self) -> None:
-        """Check the votes, and change them step by step. Never returns."""
+        """Reconcile etcd's voting members with the desired ones, one change at a time. Never returns."""
         checked: object = None
         checked_at, pause_s = 0.0, CHECK_INTERVAL_S
         loop = asyncio.get_running_loop()
@@ -81,7 +81,6 @@ class VoterTask:
                 log.retry("votes", detail=f"the votes cannot be changed yet: {problem}")
 
     def _decision_inputs(self) -> object:
-        """Return everything in the cache on which a change of votes can depend."""
         view = self._context.view
         nodes = tuple((n, known.revision) for n, known in sorted(view.nodes.items()))
         statuses = tuple((n, known.revision) for n, known in sorted(view.quorum_statuses.items()))
@@ -91,7 +90,10 @@ class VoterTask:
         return (nodes, statuses, up, forced, left, view.quorum.revision if view.quorum else 0, self._context.leads())
 
     def _is_urgent(self) -> bool:
-        """Return True if a change has begun, or a voter must lose its vote. A node that stops waits only briefly."""
+        """Return True if a change of etcd's voters is under way, or a voter must be removed.
+
+        Such a change must not be delayed, because a node that shuts down waits for it only briefly.
+        """
         view = self._context.view
         return self._unfinished() or bool(_nodes_losing_vote(view) & view.authority.voters)
 
@@ -109,7 +111,7 @@ class VoterTask:
     # ---------------------------------------------------------------- current state
 
     def vote_state(self, members: tuple[Member, ...]) -> VoteState:
-        """Return everything on which the next change of votes depends."""
+        """Collect the input of `votes.next_vote_step` from the cache and from etcd's member list."""
         view = self._context.view
         spec = view.quorum_spec
         up = view.authority.up()
@@ -213,14 +215,12 @@ class VoterTask:
 
 
 def _nodes_losing_vote(view: ClusterView) -> set[int]:
-    """Return the nodes whose etcd member must be removed."""
     if view.quorum_spec.model == "light_witness":
         return {node for node in view.nodes if gives_up_vote(view, node)}
     return {node for node in view.nodes if loses_member(view, node) or gives_up_vote_when_stopping(view, node)}
 
 
 def _witness_url(spec: QuorumSpec) -> str:
-    """Return the peer URL of the witness host. Return "" if the quorum resource is not a witness host."""
     return f"https://{spec.path}" if spec.kind == "witness" else ""
 
 

@@ -24,7 +24,7 @@ class SeenWitnessLog:
         self._newest = load_seen_logs(path).get(QUORUM_VOTER)
 
     async def newest(self, log: MemberLog, *, note: bool) -> MemberLog:
-        """Return the newer of `log` and the saved position of the same member. If `note` is set, also save it."""
+        """Return the newer of `log` and the saved Raft log position. If `note` is True, persist the result."""
         if self._newest is not None and log.is_older_than(self._newest):
             return self._newest
         if note and log != self._newest:

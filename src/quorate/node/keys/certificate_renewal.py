@@ -34,9 +34,9 @@ CHECK_INTERVAL_S: Final = 60.0
 
 
 def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | None:
-    """Return a problem if the clock is earlier than the start of the node certificate's validity.
+    """Return a problem if the system clock is before the node certificate's notBefore date, else None.
 
-    The node then cannot use the store, and nothing else would report the cause.
+    TLS connections to etcd then fail, and nothing else would report the cause.
     """
     try:
         begin, _ = parse_pem(certificate.read_text()).period
@@ -52,7 +52,7 @@ class CertificateRenewalTask:
     """Renews the certificate of one node."""
 
     def __init__(self, context: NodeContext, on_renewed: Callable[[], None]) -> None:
-        """Set up the task. It calls `on_renewed` when there is a new certificate."""
+        """`on_renewed` is called when the certificate file has changed."""
         self._context = context
         self._certificate = context.file_paths.pki / "node.pem"
         self._on_renewed = on_renewed

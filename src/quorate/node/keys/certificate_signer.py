@@ -85,7 +85,7 @@ class CertificateSigner:
     def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyStatus]:
         """Sign a witness host's certificate.
 
-        Return it and the node CA's certificates, both in PEM, and this node's progress in the key replacement.
+        Return it and the node CA's certificates, both in PEM, and this node's key rotation status.
         """
         from quorate.adapters import pki
 

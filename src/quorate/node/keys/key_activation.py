@@ -27,13 +27,13 @@ class KeyActivation:
         certificate_renewed: Callable[[], None],
         restart_quorum_member: Callable[[float], Awaitable[None]],
     ) -> None:
-        """`restart_quorum_member` takes a timeout in seconds, and returns when that member works again."""
+        """`restart_quorum_member(timeout_s)` restarts the quorum resource's etcd member and waits for it."""
         self._restart_quorum_member = restart_quorum_member
         self._context = context
         self._certificate_renewed = certificate_renewed
 
     async def activate(self, cas_changed: bool) -> None:
-        """Make all processes use the key files. `cas_changed` is True if the set of trusted CAs has changed."""
+        """Make this node's processes reload the key files. If the trusted CAs have changed, restart etcd."""
         self._context.send_to_sentinel(channel.HeartbeatKeys())
         self._certificate_renewed()
         if not cas_changed:

@@ -1,7 +1,7 @@
-"""Read and write the files with the keys that all nodes share, and replace the keys in steps (decision 0151).
+"""Read and write the files with the keys that all nodes share, and rotate the keys (decision 0151).
 
-Each step is idempotent. After a crash during a step, the node works with a mix of old and new files and repeats the
-step. The key generation library takes 10 MB, so it is imported lazily.
+Each rotation step is idempotent. After a crash during a step, the node works with a mix of old and new files and
+repeats the step. The key generation library takes 10 MB, so it is imported lazily.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from quorate.node.config.identity import write_file
 from quorate.node.keys.node_certificate import issue_node_certificate
 
 PROGRESS_FILE: Final = "key_progress.json"
-"""The file with the number of the last key replacement in which this node took part, and its last step."""
+"""The file with the number of this node's last key rotation, and the last step that it completed."""
 PENDING_KEYS_FILE: Final = "coming.json"
 """The file with new keys that this node already accepts from others, but does not use yet."""
 INITIAL_PROGRESS: Final = KeyStatus(number=1, step="done")
@@ -58,7 +58,7 @@ def initial_keys(made: SharedKeys) -> NodeKeys:
 
 
 def key_progress(pki_directory: Path) -> KeyStatus:
-    """Return the last step of a key replacement that this node has taken. Raises OSError and CorruptData."""
+    """Return the number and last completed step of this node's key rotation. Raises OSError and CorruptData."""
     return decode((pki_directory / PROGRESS_FILE).read_bytes(), KeyStatus, str(pki_directory / PROGRESS_FILE))
 
 
@@ -97,7 +97,7 @@ def key_files(held: NodeKeys) -> dict[str, bytes]:
 
 
 def accept_new_keys(held: NodeKeys, new: SharedKeys) -> NodeKeys:
-    """Return the keys after the first step of a replacement: the node accepts the new keys besides the old ones."""
+    """Return the key set after step 1 of a key rotation: new keys are trusted, but not used yet."""
     return replace(
         held,
         key_progress=KeyStatus(number=new.number, step="accept"),
@@ -110,7 +110,7 @@ def accept_new_keys(held: NodeKeys, new: SharedKeys) -> NodeKeys:
 
 
 def use_new_keys(held: NodeKeys) -> NodeKeys:
-    """Return the keys after the second step of a replacement: the node uses the new keys, but accepts the old ones."""
+    """Return the key set after step 2 of a key rotation: new keys are used, old ones are still trusted."""
     new = held.coming
     if new is None:
         return held
@@ -127,7 +127,7 @@ def use_new_keys(held: NodeKeys) -> NodeKeys:
 
 
 def reject_old_keys(held: NodeKeys) -> NodeKeys:
-    """Return the keys after the last step of a replacement: the node rejects the old keys.
+    """Return the key set after the last step of a key rotation: the old keys are no longer trusted.
 
     Only the API still accepts old certificates, because the store lists the public key of each user and node. Secrets
     encrypted with an old key remain readable.
@@ -156,7 +156,7 @@ def has_matching_ca_keys(held: NodeKeys) -> bool:
 
 
 def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
-    """Write the shared keys, and a new certificate for this node's own key. Raises OSError."""
+    """Write the shared keys to disk, and reissue this node's certificate with their CA. Raises OSError."""
     from quorate.adapters import pki
 
     ca = pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())

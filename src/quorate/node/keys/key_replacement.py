@@ -54,7 +54,7 @@ MAX_QUERIED_NODES: Final = 5
 FETCH_INTERVAL_S: Final = 2.0
 """Seconds between requests for newer keys."""
 FETCH_ANYWAY_EVERY: Final = 10
-"""A node that hears most others requests keys only once in this many checks, because each request costs a handshake.
+"""A node that receives heartbeats from most peers requests keys only once in this many checks, to save handshakes.
 
 Its keys are most likely the newest. But a majority of the voters can be a minority of the nodes."""
 ABSENT_POLL_S: Final = 5.0
@@ -66,7 +66,7 @@ STARTUP_TIMEOUT_S: Final = 1.5
 
 
 class KeyReplacementTask:
-    """A background task that replaces the shared keys in the files of one node."""
+    """A background task that performs this node's part of rotating the cluster's shared keys."""
 
     def __init__(
         self,
@@ -76,12 +76,11 @@ class KeyReplacementTask:
         on_evicted: Callable[[EvictedNode], None],
         on_ready: Callable[[], None] = lambda: None,
     ) -> None:
-        """Set up the task. `fetch_keys` fetches the shared keys from another node.
+        """`fetch_keys` fetches the shared keys from another node.
 
-        `on_changed` makes the node's processes use the key files. Its argument is True if the set of trusted CAs has
-        changed, which requires a restart of the etcd member. `on_evicted` is called when most other nodes report that
-        this node was evicted. `on_ready` is called after the startup request for newer keys, when the node may take
-        part in the cluster.
+        `on_changed` makes the node's processes reload the key files. Its argument is True if the trusted CAs have
+        changed, which requires a restart of etcd. `on_evicted` is called when most other nodes report that this node
+        was evicted. `on_ready` is called after the startup request for newer keys, when the node may join the cluster.
         """
         self._context = context
         self._view = context.view
@@ -103,7 +102,7 @@ class KeyReplacementTask:
         """The records of this node's eviction, by the node that reported them."""
 
     async def run(self) -> None:
-        """Periodically take this node's next step or fetch newer keys, until the task is cancelled."""
+        """Periodically perform this node's next key rotation step, or fetch newer keys. Runs until cancelled."""
         with (
             self._context.supervisor.catch_errors("shared keys"),
             contextlib.suppress(OSError, ValueError, CorruptData),
@@ -124,10 +123,9 @@ class KeyReplacementTask:
             await self._context.wait_for_next_check(FETCH_INTERVAL_S if silent else CHECK_INTERVAL_S)
 
     async def poll_absent_nodes(self) -> None:
-        """Periodically request newer keys from the nodes that are down. Never returns.
+        """Periodically request newer keys from the nodes that are marked down. Never returns.
 
-        This is a separate loop because such a node can take many seconds to respond, which must not delay a
-        replacement.
+        This is a separate loop because such a node can take many seconds to respond, which must not delay a rotation.
         """
         while True:
             await asyncio.sleep(ABSENT_POLL_S)
@@ -135,7 +133,7 @@ class KeyReplacementTask:
                 await self.check_absent_nodes()
 
     async def check_absent_nodes(self) -> None:
-        """Get newer keys from the nodes that are down, if most other nodes have them.
+        """Fetch keys from the nodes marked down, and adopt them if they are newer and a majority has them.
 
         Raises OSError and CorruptData.
         """
@@ -145,9 +143,9 @@ class KeyReplacementTask:
             await self._fetch(absent, store_works=True)
 
     async def check(self, *, silent: bool) -> None:
-        """Take this node's next step if it is due, or fetch newer keys. Raises StoreError, OSError and CorruptData.
+        """Perform this node's next key rotation step, or fetch newer keys from peers if etcd is unresponsive.
 
-        `silent` is True if the store does not respond.
+        Raises StoreError, OSError and CorruptData.
         """
         if silent:
             self._silent_checks += 1
@@ -160,7 +158,6 @@ class KeyReplacementTask:
         await self._take_own_step()
 
     async def _record_next_step(self) -> None:
-        """Record in the store which node takes the next step. Coordinator only."""
         known = self._view.key_change
         next_change = (
             next_state(known.record, self._statuses(), participants(self._view)) if known is not None else None
@@ -172,7 +169,6 @@ class KeyReplacementTask:
                 log.info("shared keys", detail=f"the shared keys were replaced (number {next_change.number})")
 
     async def _take_own_step(self) -> None:
-        """Take the next step of the replacement if it is this node's turn, and report this node's last step."""
         known, member = self._view.key_change, self._view.authority.up().get(self._node)
         if known is None or member is None or not self._context.is_up():
             return  # a cloned machine must not take the node's step
@@ -198,16 +194,19 @@ class KeyReplacementTask:
             await self._store.commit(guards, [Put(key, encode(held.key_progress))])
 
     def _lease_outlasts_restart(self) -> bool:
-        """Return False until the longer lease is in force, if this node needs one. The store grants it immediately."""
+        """Return True if this node's lease would survive a restart of etcd.
+
+        A node whose lease depends on etcd must first wait for an extended lease, which is granted immediately.
+        """
         report = self._context.report
         if report is None or not depends_on_store(self._view.authority):
             return True
         return report.lease_until - report.now > SINGLE_NODE_LEASE_S / 2
 
     async def _take_missed_step(self, known: Versioned[KeyRotation]) -> None:
-        """Take the steps that this node has missed, although the store says that all nodes have taken them.
+        """Catch up on key rotation steps that this node missed, although the rotation is marked as done.
 
-        If no other node has newer keys, the record is wrong and the replacement starts over.
+        If no other node has newer keys, the record is wrong and the rotation starts over.
         """
         held = await in_thread(key_files.read_keys, self._directory)
         if missed_step(known.record, held.key_progress) and known.record.number > 1:
@@ -222,7 +221,7 @@ class KeyReplacementTask:
         self._verified_revision = known.revision
 
     async def _keys_after_step(self, held: NodeKeys, change: KeyRotation) -> NodeKeys | None:
-        """Return this node's keys after its next step, or None if no node that has the new keys responds."""
+        """Return this node's keys after the next rotation step, or None if the new keys cannot be fetched."""
         if change.step == "accept":
             new = await self._new_keys(held, change)
             return key_files.accept_new_keys(held, new) if new is not None else None
@@ -233,7 +232,6 @@ class KeyReplacementTask:
         return key_files.use_new_keys(held) if change.step == "send" else key_files.reject_old_keys(held)
 
     async def _new_keys(self, held: NodeKeys, change: KeyRotation) -> SharedKeys | None:
-        """Fetch the new keys from a node that already has them, or generate them if none has."""
         if held.coming is not None and held.coming.number == change.number:
             return held.coming  # this node got the new keys before its restart
         nodes_with_keys = [
@@ -286,15 +284,11 @@ class KeyReplacementTask:
         return response
 
     async def _fetch(self, wanted: Iterable[int] | None = None, *, store_works: bool = False) -> None:
-        """Fetch newer keys from another node, if this node was off during a replacement.
-
-        `wanted` are the nodes to query. `store_works` is True if this node can reach the store.
-        """
         if await self._query_others(wanted):
             await self._take_newer(store_works=store_works)
 
     async def _take_newer(self, *, store_works: bool) -> None:
-        """Use newer keys that other nodes have sent. Raises OSError, ValueError and CorruptData."""
+        """Adopt newer keys that other nodes have sent. Raises OSError, ValueError and CorruptData."""
         if not self._responses:
             return
         held = await in_thread(key_files.read_keys, self._directory)
@@ -330,7 +324,6 @@ def _complete(responses: Mapping[int, NodeKeys]) -> dict[int, NodeKeys]:
 
 
 def _newest(responses: Iterable[NodeKeys], held: NodeKeys) -> NodeKeys | None:
-    """Return the newest keys in `responses`, or None if the keys of this node are just as new."""
     found = max(responses, key=key_generation, default=None)
     return found if found is not None and key_generation(found) > key_generation(held) else None
 

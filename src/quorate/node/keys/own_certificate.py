@@ -1,7 +1,6 @@
-"""Renew this node's own certificate. The node signs it locally, because every node has the CA key.
+"""Renew the local node's certificate. The node signs it itself, because every node has the CA key.
 
-Renewal needs no running cluster. A certificate is renewed before it expires, or if it does not cover an address of the
-node.
+Renewal needs no running cluster. It happens before the certificate expires, or if an address of the node is missing.
 """
 
 from __future__ import annotations

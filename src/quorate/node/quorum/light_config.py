@@ -37,7 +37,7 @@ def light_kind(spec: QuorumSpec) -> LightKind | None:
 async def light_witness_problems(
     file_paths: FilePaths, kind: LightKind, path: str, cluster: str
 ) -> tuple[Problem, ...]:
-    """Return everything that makes a share or object store unfit as the light witness of this cluster."""
+    """Validate a file share or object store for use as this cluster's light witness. Return all problems."""
     try:
         witness = await open_witness(file_paths, kind, path, cluster, CHECK_TIMEOUT_S)
         found = await witness.check()

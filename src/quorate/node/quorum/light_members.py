@@ -29,7 +29,7 @@ STATUS_TIMEOUT_S: Final = 0.3
 
 
 class MemberPair(LocalValue):
-    """A snapshot of which of the two nodes have a vote.
+    """The voting etcd members of a two-node cluster with a light witness, as last queried.
 
     `own` and `other` are both None if this node has no vote, or if there are more than two voters.
     """
@@ -45,19 +45,19 @@ class MemberPair(LocalValue):
 
     @property
     def voters(self) -> Literal["alone", "both", "other"]:
-        """Return which nodes vote, in the form that `core.quorum.light_witness.WitnessInputs` needs."""
+        """Which nodes vote in etcd: this one "alone", "both", or "other" in any other case."""
         if self.own is None:
             return "other"
         return "alone" if self.other is None else "both"
 
     @property
     def ids(self) -> tuple[int, int]:
-        """The IDs of both members, with 0 for one that does not exist."""
+        """The etcd member IDs of this node and its peer; 0 for a member that does not exist."""
         return (self.own.id if self.own else 0, self.other.id if self.other else 0)
 
 
 class LightMembers:
-    """Reads and changes the votes of both members from this node."""
+    """Queries and changes the etcd membership of a two-node cluster with a light witness."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -66,13 +66,13 @@ class LightMembers:
         """The ids of both members, and the revision of the last change that needed the votes of both."""
 
     async def aclose(self) -> None:
-        """Close the connection to this node's member."""
+        """Close the connection to the local etcd member."""
         if self._peers is not None:
             await self._peers.aclose()
             self._peers = None
 
     async def read_pair(self, state_file: LightStateFile) -> MemberPair | None:
-        """Return the state of both members, or None if this node's member does not respond.
+        """Query the local etcd member for both nodes' members. Return None if it does not respond.
 
         Raises OSError if the member's ID cannot be saved.
         """
@@ -95,7 +95,7 @@ class LightMembers:
         return MemberPair(has_leader, revision, mine, other, spec)
 
     async def remove(self, other: Member, spec: NodeSpec, state_file: LightStateFile) -> None:
-        """Take the next step to remove the other node's vote.
+        """Perform the next step of removing the peer's etcd member, so that this node can continue alone.
 
         The removal is first saved on this node's disk, then recorded as pending in the store, and then requested from
         etcd. etcd may reject it for 5 s.
@@ -115,10 +115,7 @@ class LightMembers:
         log.info("light witness", detail=f"{with_kind(spec.name)} has no vote for now: this node continues alone")
 
     async def write_with_both(self, pair: MemberPair, status: QuorumStatus | None, *, needed: bool) -> None:
-        """Commit `status` as a write that needs both members' votes.
-
-        Once it is confirmed, both have all earlier changes.
-        """
+        """Write `status` to etcd as a barrier: while both members vote, its commit proves that both are in sync."""
         context = self._context
         member = context.view.authority.up().get(context.node)
         if not needed or pair.voters != "both" or context.view.authority.pending_voters:
@@ -134,9 +131,9 @@ class LightMembers:
                 self._written_with_both = (pair.ids, result.position.revision)
 
     def is_confirmed(self, pair: MemberPair) -> bool:
-        """Return True if both members have every change so far, and no change of votes is pending.
+        """Return True if both etcd members are known to be in sync, and no membership change is pending.
 
-        That is known once the write of `write_with_both` is committed and this node's member has it.
+        That is known once the barrier of `write_with_both` is committed and the local member has applied it.
         """
         needed = self._written_with_both
         if needed is None or pair.voters != "both" or self._context.view.authority.pending_voters:
@@ -144,7 +141,7 @@ class LightMembers:
         return needed[0] == pair.ids and pair.revision >= needed[1]
 
     def has_applied_vote(self, pair: MemberPair) -> bool:
-        """Return True if the other node's current incarnation reports that it has applied its current member's vote."""
+        """Return True if the peer reports that its etcd member has applied its promotion to voter."""
         status = self._context.view.quorum_status(pair.spec.node) if pair.spec is not None else None
         return status is not None and pair.other is not None and status.member == f"{pair.other.id:x}"
 

@@ -1,6 +1,6 @@
-"""Read and replace the light witness's record, and track its state on this node's disk (decision 0035).
+"""Read and compare-and-swap the light witness's record, and track its state on disk (decision 0035).
 
-`core.quorum.light_witness` decides which node the record should name.
+The record says which of the two nodes may continue alone. `core.quorum.light_witness` decides its value.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ TIMEOUT_S: Final = 5.0
 
 
 class LightWitnessClient:
-    """Reads and replaces the record of the light witness from this node."""
+    """Reads and updates the light witness's record, which says which of two nodes may continue alone."""
 
     def __init__(self, context: NodeContext) -> None:
         self.record: LightRecord | None = None
@@ -44,7 +44,7 @@ class LightWitnessClient:
         return self._state_file
 
     def close(self) -> None:
-        """Forget the light witness, because the cluster no longer uses it."""
+        """Drop the light witness and its cached state, because the cluster no longer uses it."""
         self._witness, self._state_file, self._location = None, None, ("", "")
         self.record, self.won_record, self.reached, self.problem, self.in_doubt = None, None, False, "", True
 
@@ -77,10 +77,10 @@ class LightWitnessClient:
                 await self.state_file.record_swap(alone=False)
 
     async def swap(self, holder: int, *, alone: bool) -> None:
-        """Compare-and-swap the light witness's record so that it names `holder`.
+        """Compare-and-swap the light witness's record, to set `holder` as the node that may continue alone.
 
-        If `alone` is True, the new record is kept in `won_record`. Raises WitnessLost if the witness does not respond;
-        the outcome is then unknown, and `in_doubt` is True.
+        If `alone` is True, the new record is stored in `won_record`. Raises WitnessLost if the witness does not
+        respond; the outcome is then unknown, and `in_doubt` is True.
         """
         assert self._witness is not None
         node, previous, doubted = self._context.node, self.record, self.in_doubt
@@ -101,10 +101,7 @@ class LightWitnessClient:
             self.record, self.won_record = wanted, wanted if alone else None
 
     def record_problem(self) -> str:
-        """Return why the light witness's current record is unreliable, or "" if it is good.
-
-        The record may have been deleted, or restored from an older backup.
-        """
+        """Return a message if the light witness's record was deleted or restored from a backup, else ""."""
         if not self.reached or self._state_file is None:
             return ""
         if self.record is None:
@@ -116,9 +113,9 @@ class LightWitnessClient:
         return self.reached and self.record is not None and self.record.holder not in {BOTH, CLOSED, self._context.node}
 
     def why_not_closed(self) -> str:
-        """Return why the light witness's record is not closed, or "" if it is.
+        """Return "" if the light witness's record is closed, so that no node may continue alone, else a message.
 
-        A closed record lets no node continue alone. Some changes of votes must wait for that.
+        Some etcd membership changes must wait until the record is closed.
         """
         if not self.reached:
             return "the light witness does not respond, and its record may still be open"

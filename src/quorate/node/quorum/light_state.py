@@ -44,8 +44,7 @@ class LightStateFile:
     def __init__(self, path: Path) -> None:
         """Load the state from disk.
 
-        Raises CorruptData if the file exists but is unreadable, because it is then unknown which records this node has
-        seen.
+        Raises CorruptData if the file is corrupt, because a rollback of the light witness could then go undetected.
         """
         self._path = path
         self._disk = DiskExecutor(f"the disk of {path}", TIMEOUT_S)
@@ -60,26 +59,25 @@ class LightStateFile:
             await self._write(LightState(kind=kind, path=path))
 
     async def record_generation(self, generation: int) -> None:
-        """Record that this node has read or written a record of this generation."""
+        """Persist the highest generation number of the light witness's record that this node has observed."""
         if generation > self.state.seen:
             await self._write(replace(self.state, seen=generation))
 
     async def record_swap(self, *, alone: bool) -> None:
-        """Record whether this node swaps the light witness's record to continue alone.
+        """Persist whether this node claims the right to continue alone at the light witness.
 
-        `alone` is saved as True before such a record is written. It becomes False only after a record has revoked this
-        right.
+        True is saved before the claim is written. False is saved only after the witness's record has revoked the right.
         """
         if alone != self.state.alone:
             await self._write(replace(self.state, alone=alone))
 
     async def record_member(self, member: int) -> None:
-        """Record the ID that this node's member reports."""
+        """Persist the ID of the local etcd member."""
         if member != self.state.member:
             await self._write(replace(self.state, member=member))
 
     async def record_removal(self, member: int) -> None:
-        """Record which member is about to lose its vote, or 0 once the vote is removed."""
+        """Persist the ID of the etcd member that is about to be removed, or 0 once it has been removed."""
         if member != self.state.removing:
             await self._write(replace(self.state, removing=member))
 

@@ -32,7 +32,7 @@ LISTED_TIMEOUT_S: Final = 5.0
 
 
 class LightTemporaryMember:
-    """Starts and stops the temporary member on this node."""
+    """Runs an empty etcd member in place of the lost peer's, so that a two-node cluster regains quorum."""
 
     def __init__(self, context: NodeContext) -> None:
         self.replaced_node: NodeSpec | None = None
@@ -43,12 +43,12 @@ class LightTemporaryMember:
 
     @property
     def is_stopped(self) -> bool:
-        """True if no temporary member runs, and its address has been removed from this machine."""
+        """True if no temporary etcd member runs, and its IP address has been removed from this machine."""
         processes = self._context.processes
         return self._stopped and self.replaced_node is None and bool(processes) and PROCESS not in processes
 
     async def start(self, other: NodeSpec) -> str:
-        """Start a temporary member in place of the other node's member. Return why that failed, or "".
+        """Start a temporary etcd member in place of the peer's. Return an error message, or "" on success.
 
         If this method raises, call `stop` until `is_stopped` is True, and start again.
         """
@@ -77,9 +77,9 @@ class LightTemporaryMember:
         return ""
 
     async def stop(self) -> None:
-        """Stop the temporary member. Call this repeatedly until `is_stopped` is True.
+        """Stop the temporary etcd member. Call this repeatedly until `is_stopped` is True.
 
-        Its directory and address are removed once the sentinel has reported that the process has exited.
+        Its directory and IP address are removed once the sentinel has reported that the process has exited.
         """
         context = self._context
         context.send_to_sentinel(channel.EndProcess(PROCESS))
@@ -97,10 +97,7 @@ class LightTemporaryMember:
         self._directory.mkdir(parents=True, mode=0o700)
 
     def _set_address(self, spec: NodeSpec, *, owned: bool) -> None:
-        """Add the other node's fabric address to the loopback interface of this machine, or remove it.
-
-        If many nodes run on one machine, the address always exists, and nothing is changed.
-        """
+        """Add or remove the peer's fabric address on `lo`. Do nothing if it is a loopback address anyway."""
         managed = self._context.settings.manage_fabric and os.geteuid() == 0
         if not managed or ipaddress.ip_address(spec.fabric_address).is_loopback:
             return

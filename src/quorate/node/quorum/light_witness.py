@@ -70,7 +70,7 @@ EXPECTED_ERRORS: Final = (
 
 
 class LightWitnessTask:
-    """Maintains the light witness's record, and lets this node continue alone if the record allows it."""
+    """Uses the light witness as a tiebreaker: the node that wins its record continues without the peer."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -88,9 +88,9 @@ class LightWitnessTask:
     # ---------------------------------------------------------------- public interface
 
     def why_record_open(self) -> str:
-        """Return why the light witness's record is not closed, which delays some changes of votes.
+        """Return a message if the light witness may still let a node continue alone, else "".
 
-        Return "" if it is closed, or if the cluster has no light witness.
+        Some etcd membership changes must wait until this returns "".
         """
         if light_kind(self._context.quorum_spec) is None or (
             self._context.quorum_spec.model != "light_witness" and all_stopped_using_witness(self._context.view)
@@ -99,16 +99,13 @@ class LightWitnessTask:
         return self._access.why_not_closed()
 
     def problem(self) -> Problem | None:
-        """Return why this node does not continue alone, or None if etcd has a leader."""
+        """Return a warning if etcd has no leader and this node cannot continue without its peer, else None."""
         if not self._why or not self._has_no_leader:
             return None
         return warning("light_witness_waits", where="quorum", reason=self._why)
 
     async def wait_until_vote_removed(self, timeout_s: float = VOTE_REMOVAL_TIMEOUT_S) -> None:
-        """Wait until the other node has removed the vote of this node, which is leaving.
-
-        Otherwise etcd would lose its majority when this node has left.
-        """
+        """At shutdown, wait until the peer has removed this node's etcd member, so that the peer keeps quorum."""
         context, view = self._context, self._context.view
         others = {n for n in view.authority.up() if n != context.node and not view.node_intent(n).stopping}
         helps = any(view.nodes[n].record.votes for n in others if n in view.nodes)
@@ -147,7 +144,7 @@ class LightWitnessTask:
     # ---------------------------------------------------------------- running
 
     async def run(self) -> None:
-        """Poll the light witness and the votes, and take each step that is due. Never returns."""
+        """Poll the light witness and etcd's membership, and act on changes. Never returns."""
         try:
             while True:
                 try:
@@ -200,7 +197,7 @@ class LightWitnessTask:
         return CHECK_INTERVAL_S if settled and is_reported else FAST_INTERVAL_S
 
     async def _act(self, pair: MemberPair, now: float) -> bool:
-        """Take the next step that is due. Return True if there was nothing to do and the store responds."""
+        """Execute the next light witness decision. Return True if there is none and etcd has a leader."""
         access, state_file = self._access, self._access.state_file
         if pair.has_leader and not self._context.cache_updated_at:
             return False  # the desired record depends on the store, which has not been read yet
@@ -238,7 +235,7 @@ class LightWitnessTask:
         return pair.has_leader and step is None
 
     async def start_temporary_member(self, other: NodeSpec) -> None:
-        """Start a temporary member in place of the other node's member, and log the outcome."""
+        """Start a temporary etcd member in place of the lost peer's, and log the outcome."""
         problem = await self._temporary_member.start(other)
         if problem:
             self._set_reason(f"a temporary member for {with_kind(other.name)} cannot be started: {problem}")
@@ -285,7 +282,6 @@ class LightWitnessTask:
         return max(min(leaderless_s, peer_silent_s), leaderless_s - LEADERLESS_TIMEOUT_S)
 
     def _has_stopped_using_witness(self) -> bool:
-        """Return True if this node no longer uses a light witness, and has saved that on its disk."""
         if self._context.quorum_spec.model == "light_witness" or self._temporary_member.replaced_node is not None:
             return False
         return self._context.saved_cluster_file.saved.quorum.model != "light_witness"
@@ -293,7 +289,6 @@ class LightWitnessTask:
     # ---------------------------------------------------------------- reporting
 
     def _build_status(self, member: str) -> QuorumStatus | None:
-        """Return this node's report about the light witness. Return None if this incarnation of the node is not up."""
         context, access = self._context, self._access
         known, report = context.view.authority.up().get(context.node), context.report
         if known is None or report is None or report.incarnation != known.record.incarnation:
@@ -312,7 +307,6 @@ class LightWitnessTask:
         )
 
     async def _report(self, member: str) -> None:
-        """Write this node's light witness status to the store, if it has changed."""
         context, status = self._context, self._build_status(member)
         known = context.view.authority.up().get(context.node)
         if (

@@ -1,8 +1,8 @@
-"""Send orders to the quorum resource's storage process, and report its status (design §3).
+"""Control the process that manages the quorum storage (a shared disk or directory), and report its status.
 
-The storage process (`node.quorum.storage_process`) controls the quorum storage. The daemon recomputes its order on
-every heartbeat, and whenever the storage process reports. The order depends on the cached configuration, on the lease,
-and on whether this node hears another node that is up. `node.etcd.voters` changes the quorum resource's vote.
+The daemon sends that process (`node.quorum.storage_process`) its desired state, a `StorageOrder`. It recomputes the
+order on every heartbeat and every status update, from the cached configuration, the lease, and whether an active peer
+is reachable. `node.etcd.voters` changes the quorum resource's vote (design §3).
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ IDLE_INTERVAL_S: Final = 0.5
 
 
 class QuorumStorageConnection:
-    """The daemon's connection to the storage process, maintained by `run`.
+    """The daemon's connection to the quorum storage process, maintained by `run`.
 
-    After a disconnect it reconnects and resends the latest order. `changed` is called after every new status, and when
+    After a disconnect it reconnects and resends the desired state. `changed` is called after every new status, and when
     the connection breaks.
     """
 
@@ -63,7 +63,7 @@ class QuorumStorageConnection:
         self._order: StorageOrder | None = None
 
     def send_order(self, order: StorageOrder) -> None:
-        """Send an order to the storage process, if it differs from the last order."""
+        """Send the desired state to the quorum storage process, unless it is unchanged."""
         if order != self._order:
             self._order = order
             if self._writer is not None:
@@ -97,10 +97,10 @@ class QuorumStorageConnection:
 
 
 class QuorumResourceTask:
-    """Sends orders to this node's storage process, and reports its status to the cluster."""
+    """Controls this node's quorum storage process, and reports its status to the cluster."""
 
     def __init__(self, context: NodeContext, holder_changed: Callable[[], None]) -> None:
-        """Set up the task. `holder_changed` is called when control of the quorum storage changes hands."""
+        """`holder_changed` is called when the owner of the quorum storage changes."""
         self._context = context
         self._holder_changed = holder_changed
         self.connection = QuorumStorageConnection(context.file_paths.quorum_socket, self._wake)
@@ -125,7 +125,7 @@ class QuorumResourceTask:
     # ---------------------------------------------------------------- running
 
     async def run(self) -> None:
-        """Send orders to the storage process, and report its status to the cluster. Never returns."""
+        """Keep the quorum storage process's desired state current, and report its status. Never returns."""
         try:
             while True:
                 self._update_order()
@@ -186,7 +186,6 @@ class QuorumResourceTask:
         return f"https://{own.fabric_address}:{own.quorum_client_port}"
 
     def _ca_digest(self) -> str:
-        """Return a digest of the CA file that a member reads at startup."""
         if not self._cached_ca_digest:
             with contextlib.suppress(OSError):  # no member can start without this file
                 accepted = (self._context.file_paths.pki / "node-ca.pem").read_bytes()
@@ -224,7 +223,7 @@ class QuorumResourceTask:
         self.connection.send_order(self._order(spec, own, mode))
 
     def _stop_storage_process(self) -> None:
-        """Stop the storage process as soon as it has released the storage that the cluster no longer uses."""
+        """Stop the quorum storage process once it has released a storage that is no longer configured."""
         self.connection.retire()
         if self.storage_status.controls_storage:
             return
@@ -281,7 +280,6 @@ class QuorumResourceTask:
     # ---------------------------------------------------------------- reporting
 
     async def _report(self) -> None:
-        """Write the storage process's status to the store, if it has changed."""
         context = self._context
         member = context.view.authority.up().get(context.node)
         storage_status = (

@@ -68,9 +68,9 @@ RESOLVED_BY_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_m
 
 
 class QuorumMember:
-    """Starts and stops the process of the etcd member on the quorum storage.
+    """Starts and stops the etcd member whose data is on the quorum storage.
 
-    At most one such process runs at a time. `ended` is called when it has exited, for any reason.
+    At most one such process runs at a time. `on_exit` is called when it has exited, for any reason.
     """
 
     def __init__(self, on_exit: Callable[[], None]) -> None:
@@ -85,18 +85,18 @@ class QuorumMember:
 
     @property
     def running(self) -> bool:
-        """True if the member's process has been started and has not exited."""
+        """True if the etcd process has been started and has not exited."""
         return self._process is not None
 
     async def start(self, argv: tuple[str, ...], directory: Path, descriptors: tuple[int, ...]) -> None:
-        """Start the member's process. It inherits `descriptors`, and is killed when the storage process exits."""
+        """Start the etcd process. It inherits `descriptors`, and is killed when its parent exits."""
         command = [argument.replace(DATA_DIRECTORY, str(directory)) for argument in argv]
         self._started_at, self.name = boot_time_s(), directory.name
         self._process = await start_owned(command, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
     async def stop(self, *, timeout_s: float) -> None:
-        """Stop the member's process if it runs, with SIGKILL after `timeout_s`, and wait for its exit."""
+        """Stop the etcd process if it runs, with SIGKILL after `timeout_s`, and wait for its exit."""
         process, watch = self._process, self._watch
         if process is None or watch is None:
             return
@@ -111,7 +111,7 @@ class QuorumMember:
 
 
 class StorageState(Value, frozen=True, kw_only=True):
-    """The newest log position that this node has seen on the quorum storage at `path`."""
+    """The latest Raft log position observed on the quorum storage at `path`, saved to detect a rollback."""
 
     path: str = ""
     term: int = 0
@@ -123,7 +123,7 @@ class StorageState(Value, frozen=True, kw_only=True):
 
 
 class QuorumStorageProcess:
-    """Executes the daemon's orders for the quorum storage."""
+    """Claims or releases the quorum storage as the daemon requests, and runs an etcd member on it."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self._file_paths = file_paths
@@ -149,7 +149,7 @@ class QuorumStorageProcess:
         self._can_run = False
 
     async def run(self) -> None:
-        """Execute orders until SIGTERM. Then stop the member, release the quorum storage, and return."""
+        """Serve the daemon's requests until SIGTERM. Then stop etcd and release the quorum storage."""
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._request_stop)
@@ -324,19 +324,19 @@ class QuorumStorageProcess:
         self._record_progress(self._control.claim.progress)
 
     def _data_in_doubt(self, storage_control: StorageControl, order: StorageOrder) -> bool:
-        """Return True if the storage must be checked for the member's data.
+        """Return True if it is time to check that the quorum storage has the etcd member's data.
 
-        It is checked only while no member runs, so that hung storage never delays stopping a member.
+        The check runs only while the member is stopped, so that hung storage never delays stopping it.
         """
         if self._control is None or storage_control.member_running or not order.member:
             return False
         return self._has_data is None or boot_time_s() >= self._check_data_at
 
     async def _check_data(self, storage_control: StorageControl, order: StorageOrder) -> None:
-        """Check whether the storage has the member's data.
+        """Check whether the quorum storage still has the etcd member's data.
 
-        A member that ran before and has lost its data can never start again, so its vote must be removed. Only a
-        response from the storage proves the loss: unreachable storage still has all its data when it returns.
+        A member that has lost its data can never start again, so its vote must be removed. Only a response from the
+        storage proves the loss: unreachable storage still has all its data when it returns.
         """
         assert self._control is not None
         self._check_data_at = boot_time_s() + storage_control.timings.lease_s
@@ -421,9 +421,9 @@ class QuorumStorageProcess:
         self._update_status(runs=True, authorities=order.authorities)
 
     async def _stop_member(self, storage_control: StorageControl, timeout_s: float) -> None:
-        """Stop the member. If its writes hang, as on NFS, even a killed member exits only when they return.
+        """Stop the etcd member, and report the loss of the quorum storage if the claim expires meanwhile.
 
-        Meanwhile another node can take the storage, and the cluster must look for the member there.
+        If its writes hang, as on NFS, even a killed member exits only when they return, and another node can take over.
         """
         expiry = asyncio.get_running_loop().call_later(
             storage_control.expires_at - boot_time_s(), self._report_no_control

@@ -1,4 +1,4 @@
-"""The socket on which the storage process receives orders from the daemon and reports its status."""
+"""The Unix socket on which the quorum storage process receives its desired state and reports its status."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
 
 class QuorumStorageServer:
-    """Receives the daemon's orders and sends the storage process's status. `on_order` is called after each order."""
+    """The quorum storage process's socket server. Calls `on_order` when the daemon sends a desired state."""
 
     def __init__(self, path: Path, on_order: Callable[[], None]) -> None:
         self.order: StorageOrder | None = None

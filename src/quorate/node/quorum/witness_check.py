@@ -84,7 +84,7 @@ class WitnessCheck:
 
 
 async def witness_problems(file_paths: FilePaths, address: str) -> tuple[Problem, ...]:
-    """Return why this address cannot be the cluster's witness host, as seen from this node."""
+    """Probe a witness host from this node. Return a problem if it is unreachable, else an empty tuple."""
     async with contextlib.aclosing(PeerClient(tls_context(file_paths.pki))) as peers:
         try:
             await peers.probe(address)

@@ -22,7 +22,10 @@ TABLE: Final = "quorate"
 
 
 class SentinelAddressGuard:
-    """Controls the address guard for the sentinel. There is none without root, or if the settings disable it."""
+    """Controls the nftables filter that blocks this node's virtual IPs once its lease has expired.
+
+    It does nothing without root, or if node.toml disables it.
+    """
 
     def __init__(self, handles: HandleRegistry, *, enabled: bool) -> None:
         self._handles = handles
@@ -39,13 +42,13 @@ class SentinelAddressGuard:
 
     @property
     def table(self) -> str:
-        """The name of the guard's nftables tables, which resource hosts need to add addresses; "" without a guard."""
+        """The name of the nftables tables to which resource hosts add virtual IPs; "" if the filter is off."""
         return TABLE if self._guard is not None else ""
 
     def renew(self, until: float) -> None:
-        """Allow traffic for the protected addresses until `until`, in seconds since boot.
+        """Allow traffic for the virtual IPs until `until`, in seconds since boot.
 
-        If the guard's tables were removed, reinstall them with all protected addresses.
+        If the nftables tables were removed, reinstall them with all virtual IPs.
         """
         left_ms = int((until - boot_time_s()) * 1000)
         if self._guard is None or left_ms <= 0:
@@ -63,7 +66,7 @@ class SentinelAddressGuard:
             log(f"the address guard cannot be renewed: {problem}")
 
     def revoke(self) -> bool:
-        """Block every protected address now. Return False if there is no guard that blocks them."""
+        """Block all virtual IPs immediately. Return False if the nftables filter is off or the update fails."""
         if self._guard is None:
             return False
         try:
@@ -73,7 +76,7 @@ class SentinelAddressGuard:
         return True
 
     def close(self) -> None:
-        """Remove the address guard if it protects no address any more."""
+        """Remove the nftables filter if it no longer covers any virtual IP, and close its socket."""
         if self._guard is None:
             return
         with contextlib.suppress(GuardError, OSError):

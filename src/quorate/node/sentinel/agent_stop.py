@@ -28,7 +28,7 @@ MAX_BACKOFF_S: Final = 30.0
 
 
 class AgentStopper:
-    """Runs one agent-stopping process at a time, and remembers which agents it has stopped."""
+    """Runs the `stop` action of OCF agents in a helper process, and tracks which resources have stopped."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self.children = Children(file_paths.log, lambda _: None, self._on_exit)
@@ -37,7 +37,7 @@ class AgentStopper:
         self._next_at, self._pause_s = 0.0, MIN_BACKOFF_S
 
     def has_stopped(self, resource: str) -> bool:
-        """Return True if the agent of this resource has stopped it since the last call of `forget`."""
+        """Return True if the OCF agent's `stop` has succeeded for this resource since the last `forget`."""
         if (child := self.children.table.get(NAME)) is not None and child.pidfd >= 0:
             poll = select.poll()
             poll.register(child.pidfd, select.POLLIN)
@@ -47,11 +47,11 @@ class AgentStopper:
 
     @property
     def is_due(self) -> bool:
-        """True if no attempt is running, and the backoff after a failed one has passed."""
+        """True if a new attempt to stop OCF agents may begin: none is running, and the backoff has elapsed."""
         return not self.children.running() and boot_time_s() >= self._next_at
 
     def begin(self, resources: Iterable[str]) -> None:
-        """Start stopping these resources in this order. All their processes must have exited."""
+        """Spawn a helper that runs OCF `stop` for `resources`, in order. Their processes must have exited."""
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
         argv = (
@@ -74,7 +74,10 @@ class AgentStopper:
             self._next_at, self._pause_s = boot_time_s() + self._pause_s, min(2 * self._pause_s, MAX_BACKOFF_S)
 
     def forget(self, *, has_hosts: bool) -> None:
-        """Forget all stops, because resources may start again. `has_hosts` is True if their resource hosts survive."""
+        """Discard the record of stopped OCF resources, because they may now be started again.
+
+        `has_hosts` is True if their resource host processes are still alive.
+        """
         self.children.stop(NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:
             marker_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again

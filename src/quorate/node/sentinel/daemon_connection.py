@@ -59,9 +59,9 @@ class DaemonConnection:
 
     @property
     def descriptor(self) -> int | None:
-        """The connection's descriptor for the hand-over in a re-exec, or -1 if there is no connection.
+        """The socket's file descriptor to pass on when the sentinel re-executes, or -1 if disconnected.
 
-        None while a message is incomplete, because that cannot be handed over.
+        None while a message is partly sent or received, because the socket cannot be passed on then.
         """
         if self._connection is None:
             return -1
@@ -90,7 +90,6 @@ class DaemonConnection:
         self._waiting.clear()
 
     def _read_and_write(self) -> None:
-        """Read and write messages, because the socket has become readable or writable."""
         if self._unsent:
             self._flush()
         if self._connection is None:
@@ -122,10 +121,6 @@ class DaemonConnection:
         self._flush()
 
     def _flush(self) -> None:
-        """Write waiting messages until the socket is full.
-
-        The selector calls again when the socket can take the rest.
-        """
         if self._connection is None:
             return
         try:

@@ -35,7 +35,7 @@ class DrillRunner:
         self._remove_filter()
 
     def execute(self, drill: CarryOutDrill, peers: Collection[str], now: float) -> None:
-        """Inject the failure. `peers` are all addresses of the other nodes."""
+        """Inject the drill's failure: kill a resource or this node, or block traffic with the `peers` addresses."""
         match drill.kind:
             case "crash":
                 log(f"drill: the processes of resource {drill.resource} are killed")
@@ -60,7 +60,7 @@ class DrillRunner:
                 log(f"drill: {drill.kind} is unknown")
 
     def step(self, now: float) -> None:
-        """Remove the packet filter of an isolation that is over."""
+        """Remove the packet filter of a network isolation drill once its duration has elapsed."""
         if self._ends_at and now >= self._ends_at:
             self._ends_at = 0.0
             self._remove_filter()

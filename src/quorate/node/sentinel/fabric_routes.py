@@ -16,7 +16,7 @@ from quorate.node.hardening import ProblemLog
 
 
 class FabricRoutes:
-    """Sets the fabric address of one node, and the routes to the fabric addresses of the other nodes."""
+    """Manages this node's fabric address (the IP address of its etcd member) and the routes to its peers'."""
 
     def __init__(self, own_address: str, own_networks: dict[str, str], *, managed: bool) -> None:
         self._own = own_address
@@ -64,9 +64,10 @@ class FabricRoutes:
         large_packet_networks: tuple[str, ...],
         now: float,
     ) -> str | None:
-        """Set the route to another node over the best working network. Return the network if the route was moved.
+        """Route a peer's fabric address over the best working network. Return that network if the route changed.
 
-        `working` and `large_packet_networks` have the same meaning as in `RouteSelector.candidates`.
+        `working` are the networks on which the peer's heartbeats arrive. `large_packet_networks` also pass the MTU
+        probe.
         """
         if self._routes is None or not fabric:
             return None

@@ -53,13 +53,14 @@ _PROGRAMS: Final = (ProcessHandle, CgroupHandle, UnitHandle)
 
 
 class CannotSuspend(OSError):
-    """Something is neither frozen nor dead, so the whole incarnation must be terminated. The message says what."""
+    """A resource could be neither frozen nor killed, so all of this node's resources must be terminated."""
 
 
 class Freezer:
-    """Executes the effects of a suspension. `group` is the cgroup of the resource hosts and their programs.
+    """Freezes resource groups with the cgroup freezer when the lease expires, and thaws them if it returns.
 
-    All methods raise OSError if something may still be running. The caller must then terminate the incarnation.
+    `group` is the cgroup of the resource hosts and their programs. All methods raise OSError if something may still be
+    running. The caller must then terminate all resources.
     """
 
     def __init__(
@@ -89,20 +90,21 @@ class Freezer:
 
     @property
     def is_frozen(self) -> bool:
-        """True during a suspension."""
+        """True while this node's groups are frozen because its lease has expired."""
         return self._frozen_at is not None
 
     def deadline(self) -> float | None:
-        """Return when `check` must be called next."""
+        """Return when `check` must be called next, in seconds since boot, or None if nothing is frozen."""
         return self._check_at if self.is_frozen else None
 
     # ---------------------------------------------------------------- freezing
 
     def suspend(self, order: Suspend, *, block_addresses: Callable[[], bool]) -> None:
-        """Freeze the groups of `order`, and start killing everything else. The kernel kills the sentinel if it is late.
+        """Freeze the groups listed in `order`, and start killing all others.
 
-        `block_addresses` returns True if the address guard blocks all addresses. It can take 50 ms, which is longer
-        than the resource hosts wait for the freeze.
+        If this misses the deadline in `order`, the kernel kills the sentinel. `block_addresses` returns True if
+        nftables now blocks all virtual IPs. It can take 50 ms, which is longer than the resource hosts wait for the
+        freeze.
         """
         self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
         with kernel.kill_deadline(order.by):
@@ -127,14 +129,14 @@ class Freezer:
         log(f"{FREEZE_LOG_PREFIX}: {len(self._kept)}; all other groups are killed")
 
     def keep_only(self, groups: frozenset[str]) -> None:
-        """Start killing all frozen groups except these."""
+        """Start killing every frozen group that is not in `groups`."""
         log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._kept.keys() - groups)}")
         self._kept = {group: resources for group, resources in self._kept.items() if group in groups}
         self._terminate_others(self._handles.held)
         self._is_settled = False
 
     def check(self, now: float) -> None:
-        """Report once everything is frozen or dead, and from then on verify that it stays so."""
+        """Call `on_settled` once every resource is frozen or killed, and then keep verifying that none runs."""
         if not self.is_frozen or now < self._check_at:
             return
         self._check_at = now + (
@@ -161,19 +163,17 @@ class Freezer:
             self._on_settled(frozenset(self._kept))
 
     def _stop_programs(self) -> None:
-        """Freeze the units of the suspended groups, and kill the programs of all others."""
         inside = set(cgroups.processes_in(self._group))
         self._require_nothing_outside(inside)
         self._exclude([held for held in self._kept_handles() if not self._freeze(held, inside)])
         self._terminate_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
 
     def _exclude(self, handles: Iterable[Handle]) -> None:
-        """Exclude the groups of these handles from the suspension."""
         resources = {self._handles.resources.get(held) for held in handles}
         self._kept = {group: own for group, own in self._kept.items() if resources.isdisjoint(own)}
 
     def _freeze(self, held: Handle, inside: set[int]) -> bool:
-        """Freeze a handle that is outside the frozen cgroup. Return False if it must be terminated instead."""
+        """Freeze a resource's process, cgroup or unit if necessary. Return False if it must be killed instead."""
         match held:
             case AddressHandle():
                 return True
@@ -211,7 +211,6 @@ class Freezer:
         return [held for held in self._handles.held if self._handles.resources.get(held) in kept]
 
     def _terminate_others(self, handles: Iterable[Handle]) -> None:
-        """Start terminating those of these handles that do not stay frozen."""
         kept = set(self._kept_handles())
         for held in in_termination_order(handles):
             if held not in kept and held not in self._terminating and not isinstance(held, AddressHandle):
@@ -230,9 +229,10 @@ class Freezer:
     # ---------------------------------------------------------------- resuming
 
     def resume(self, by: float) -> None:
-        """Restore the addresses and their routes, and thaw the groups. The kernel kills the sentinel if it is late.
+        """Restore the virtual IPs and their routes, and thaw the groups.
 
-        The resource hosts are thawed before the units, because they kill the units if the sentinel hangs.
+        If this misses the deadline `by`, the kernel kills the sentinel. The resource hosts are thawed before the
+        systemd units, because they kill the units if the sentinel hangs.
         """
         assert self._frozen_at is not None
         self._handles.forget_stops(has_hosts=True)
@@ -256,7 +256,7 @@ class Freezer:
         self._forget()
 
     def kill_all(self) -> None:
-        """Kill everything in the cgroup if it is frozen. The caller terminates the handles."""
+        """Kill all processes in the resources' cgroup if it is frozen. The caller cleans up units and addresses."""
         if not cgroups.is_thawed(self._group) or self.is_frozen:
             cgroups.kill_processes_in(self._group)
             cgroups.freeze(self._group, frozen=False)  # a killed process runs no more user code

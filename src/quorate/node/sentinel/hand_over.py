@@ -35,7 +35,7 @@ Settings = channel.Peers | channel.Pace | SuspendLimits
 
 
 class BadHandOver(ValueError):
-    """The state in the file cannot be used."""
+    """The state file that the sentinel wrote before its re-exec is unreadable or has an unknown format."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,7 @@ class HandOver:
     request: str = ""
     """The ID of the re-exec request."""
     stand_in: int = 0
-    """The PID of the stand-in, which now exits."""
+    """The PID of the forked process that acted as the sentinel during the exec, and now exits."""
 
     def descriptors(self) -> tuple[int, ...]:
         """Return all file descriptors that are handed over."""
@@ -80,7 +80,7 @@ class HandOver:
 
 
 def remap_descriptors(state: HandOver, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOver:
-    """Return the state with its descriptors mapped through `numbers`. Unmapped descriptors are dropped."""
+    """Return a copy of the re-exec state with its file descriptors renumbered. Unmapped ones are dropped."""
     return replace(
         state,
         heartbeat_sockets=tuple(
@@ -97,7 +97,7 @@ def remap_descriptors(state: HandOver, numbers: Mapping[int, int], request: str,
 
 
 def write(path: Path, state: HandOver, key: bytes) -> None:
-    """Write the state to a file that only root can read. `key` is the heartbeat key. Raises OSError."""
+    """Write the sentinel's re-exec state to a root-only file. `key` is the heartbeat key. Raises OSError."""
     data = json.dumps(_encoded(state, key), separators=(",", ":"))
     path.unlink(missing_ok=True)
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "w") as file:
@@ -137,7 +137,7 @@ def _encoded(state: HandOver, key: bytes) -> dict[str, object]:
 
 
 def read(path: Path, key: bytes) -> HandOver:
-    """Return the state in the file. Raises BadHandOver."""
+    """Read the sentinel's re-exec state from a file. `key` is the heartbeat key. Raises `BadHandOver`."""
     try:
         raw = json.loads(path.read_text())
         if raw["format"] != FORMAT:

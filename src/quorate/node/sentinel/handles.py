@@ -1,7 +1,7 @@
-"""Track the processes, addresses and units of this node's resources, and terminate them without the hosts.
+"""Track the processes, addresses and units of this node's resources, so that the sentinel can kill them.
 
-See design §2 and §4 rule 10. A handle identifies a process, an address or a systemd unit that a resource uses. Each
-handle is written to the list file before a resource host starts or adds it.
+A handle identifies a process, an address or a systemd unit that a resource uses. It is written to a file before a
+resource host starts or adds that object (design §2 and §4 rule 10).
 
 Processes are killed through pidfds, so a reused PID is never hit. Addresses are deleted. Everything is gone once every
 pidfd has reported its process's exit.
@@ -51,12 +51,12 @@ from quorate.wire.handles import (
 
 
 class HandleRegistry:
-    """The list of the handles that resources currently use, and of the node incarnation that started them."""
+    """A file-backed registry of the processes, addresses, units and mounts ("handles") that resources use."""
 
     def __init__(self, path: Path, boot_id: str, agents: AgentStopper | None = None) -> None:
-        """Load the list that a previous sentinel left.
+        """Load the registry file that a previous sentinel left.
 
-        After a reboot, none of its processes or addresses exists, but its incarnation is still needed. Without
+        After a reboot, none of its processes or addresses exists, but its node incarnation is still needed. Without
         `agents`, only a reboot undoes what an OCF agent has changed.
         """
         self._path = path
@@ -88,16 +88,16 @@ class HandleRegistry:
             self.same_boot = False
 
     def begin_incarnation(self, incarnation: str) -> None:
-        """Record that all handles from now on belong to this incarnation."""
+        """Record the node incarnation to which all handles registered from now on belong."""
         if incarnation != self.incarnation:
             self.incarnation = incarnation
             self._try_write()
 
     @contextlib.contextmanager
     def batch_writes(self) -> Iterator[None]:
-        """Defer writing the list to the end of the block, because hundreds of addresses can come online together.
+        """Defer writing the registry file until the block exits: hundreds of addresses can start together.
 
-        Raises OSError if the list cannot be written.
+        Raises OSError if the file cannot be written.
         """
         self._batching = True
         try:
@@ -108,7 +108,7 @@ class HandleRegistry:
             self._write()
 
     def add(self, handle: Handle, host: str, resource: str = "") -> None:
-        """Add a handle before a resource host starts or adds it. Raises OSError if the list cannot be written."""
+        """Register a process, address or other handle before it is created. Raises OSError if saving fails."""
         if isinstance(handle, FileSystemHandle):
             clear_shutdown_markers(handle.number)
         self.held[handle] = host
@@ -116,36 +116,37 @@ class HandleRegistry:
         self._write()
 
     def remove(self, handle: Handle) -> None:
-        """Remove a handle that no longer exists."""
+        """Unregister a process, address or other handle that no longer exists."""
         self.resources.pop(handle, None)
         if self.held.pop(handle, None) is not None:
             self._try_write()
 
     def rename_host(self, host: str, new_name: str) -> None:
-        """Move the handles of a resource host to its new name."""
+        """Reassign the handles of a resource host process after it was renamed."""
         self.held = {handle: new_name if owner == host else owner for handle, owner in self.held.items()}
         self._try_write()
 
     def clear(self) -> None:
-        """Empty the list, because resources use no process or address any more."""
+        """Empty the registry, after all processes and addresses of resources are gone."""
         self.held.clear()
         self.resources.clear()
         self._try_write()
         self.forget_stops(has_hosts=False)
 
     def forget_stops(self, *, has_hosts: bool) -> None:
-        """Forget the agents' earlier stops, which prove nothing once the agents may start again."""
+        """Discard the record of which OCF resources were stopped, because they may now be started again."""
         self._waiting_agents.clear()
         if self._agents is not None:
             self._agents.forget(has_hosts=has_hosts)
 
     def terminate(self, handle: Handle) -> int:
-        """Start terminating a handle, like `terminate_handle`. For an agent's changes, call its `stop`."""
+        """Like `terminate_handle`, but for a resource of an OCF agent, run the agent's `stop` action."""
         if not isinstance(handle, OtherHandle) or self._agents is None:
             return terminate_handle(handle)
         if self._agents.has_stopped(handle.resource):
             return -1
-        # The first call starts no process: everything else must be killed or frozen within G.
+        # The first call starts no process: everything else must first be killed or frozen before the self-fencing
+        # deadline.
         if handle in self._waiting_agents and self._agents.is_due:
             others = (held for held in (*reversed(self.held), handle) if isinstance(held, OtherHandle))
             resources = dict.fromkeys(held.resource for held in others)
@@ -155,7 +156,7 @@ class HandleRegistry:
         return kernel.create_timerfd(AGENT_STOP_CHECK_S)
 
     def _try_write(self) -> None:
-        """Write the list, and only log a failure: surplus entries are harmless, but an exception would be fatal."""
+        """Save the registry, and only log a failure: stale entries are harmless, but an exception is fatal."""
         try:
             self._write()
         except OSError as problem:
@@ -182,7 +183,7 @@ def _still_runs(handle: Handle) -> bool:
 
 @functools.lru_cache(maxsize=2048)
 def _entry(handle: Handle, host: str, resource: str) -> str:
-    """Return one entry of the list as JSON. The whole list is written at each start of a program."""
+    """Serialize one registry entry. Cached, because the whole file is rewritten whenever a program starts."""
     return json.dumps({"holding": holding_to_json(handle), "host": host, "resource_id": resource})
 
 
@@ -207,11 +208,11 @@ NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 
 
 def terminate_handle(handle: Handle) -> int:
-    """Start terminating one handle: kill the process, delete the address, or shut down the file system.
+    """Start terminating what a handle refers to: kill a process, delete an address, shut down a file system.
 
-    Return -1 if it no longer exists. Otherwise return a descriptor, and call this function again when that becomes
+    Return -1 if it is gone. Otherwise return a file descriptor, and call this function again when that becomes
     readable: a file system may still be in use after the process that should shut it down has exited. Raises OSError if
-    the handle may still exist and cannot be terminated. The sentinel must then not confirm that everything is gone.
+    termination fails. The sentinel must then not report the node's resources as stopped.
     """
     match handle:
         case AddressHandle(interface_index=index, address=address, prefix_length=length):
@@ -235,7 +236,7 @@ def terminate_handle(handle: Handle) -> int:
 
 
 def _terminate_unit(handle: UnitHandle) -> int:
-    """Kill a unit. If it has a stop list, start a program that lets systemd stop it instead."""
+    """Kill a systemd unit, or, if a stop-list file exists for it, spawn a helper that has systemd stop it."""
     try:
         stop_list = stop_list_path(handle.unit).open("rb")
     except FileNotFoundError:

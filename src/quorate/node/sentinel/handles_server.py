@@ -1,6 +1,7 @@
-"""Receive the resource hosts' handles (processes and addresses), and terminate them without the hosts' help.
+"""The socket on which resource hosts register their processes and addresses with the sentinel.
 
-See design §2 and §4 rule 10. The sentinel imports this module, so it uses only the standard library.
+The sentinel can then terminate them without the resource hosts' help (design §2 and §4 rule 10). It imports this
+module, so the module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -27,12 +28,11 @@ LEFTOVERS_RETRY_S: Final = 1.0
 
 
 def _peer_pid(connection: socket.socket) -> int:
-    """Return the PID of the connection's peer."""
     return int.from_bytes(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], sys.byteorder)
 
 
 class LeftoversRemain(Exception):
-    """A process or address of a previous incarnation still exists."""
+    """A resource's process or address from this node's previous run could not be removed."""
 
 
 class HandlesServer:
@@ -68,9 +68,10 @@ class HandlesServer:
         listen(path, self._selector, self._accept)
 
     def descriptors(self) -> tuple[int, ...] | None:
-        """Return the open connections, for the hand-over in a re-exec.
+        """Return the file descriptors of the resource hosts' connections, to pass on in the sentinel's re-exec.
 
-        Return None while a message is incomplete or something is being terminated, because that cannot be handed over.
+        Return None while a message is incomplete or a termination is in progress, because that state cannot be passed
+        on.
         """
         if self._pending_descriptors or self._terminating:
             return None
@@ -95,7 +96,6 @@ class HandlesServer:
             connection.close()
 
     def _respond_to_all(self, received: list[messages.HandleMessage], process: int) -> list[messages.Answer]:
-        """Respond to all requests that arrived together, and write the list of handles only once."""
         try:
             with self.handles.batch_writes():
                 return [response for message in received if (response := self._respond(message, process)) is not None]
@@ -122,10 +122,10 @@ class HandlesServer:
     # ---------------------------------------------------------------- termination
 
     def wait_for_leftovers(self) -> str:
-        """Wait, without a timeout, until every process and address of a previous incarnation is gone.
+        """Block until all resource processes and addresses from this node's previous run are gone.
 
-        This node must not take part in the cluster before that (rule 13). Return the incarnation that is certainly
-        dead, or "" if its list of handles is missing, corrupt, or older than the last boot.
+        The node must not join the cluster before that (rule 13). Return the ID of the incarnation that is now known to
+        be stopped, or "" if the registry file is missing, corrupt, or older than the last boot.
         """
         while True:
             try:
@@ -138,10 +138,10 @@ class HandlesServer:
                 time.sleep(LEFTOVERS_RETRY_S)
 
     def terminate_leftovers(self) -> str:
-        """Terminate the processes and addresses that a previous sentinel left since the last boot.
+        """Terminate the resource processes and addresses that a previous sentinel left since the last boot.
 
-        Return the incarnation that is certainly dead, or "". Raises LeftoversRemain if one of them remains; the node
-        must then not take part in the cluster (rule 13).
+        Return the ID of the incarnation that is now known to be stopped, or "". Raises `LeftoversRemain` if something
+        remains; the node must then not join the cluster (rule 13).
         """
         deadline = boot_time_s() + LEFTOVERS_TIMEOUT_S
         while ending := self._start_terminating_leftovers():
@@ -159,7 +159,6 @@ class HandlesServer:
         return self.handles.incarnation if self.handles.same_boot else ""
 
     def _start_terminating_leftovers(self) -> dict[int, Handle]:
-        """Start terminating everything on the list. Return what may still exist, by the descriptor to wait on."""
         ending: dict[int, Handle] = {}
         for held in in_termination_order(self.handles.held):
             try:
@@ -185,7 +184,6 @@ class HandlesServer:
         self._wait_for_exits(incarnation, descriptors)
 
     def _terminate_held(self) -> dict[int, Callable[[int], None]]:
-        """Start terminating everything on the list. Return the descriptors to wait on, each with its close function."""
         ordered = in_termination_order(self.handles.held)
         return {descriptor: close_and_reap for held in ordered if (descriptor := self.handles.terminate(held)) >= 0}
 
@@ -225,13 +223,13 @@ class HandlesServer:
 
     @property
     def is_terminating(self) -> bool:
-        """True from `terminate_all` until everything is gone."""
+        """True while `terminate_all` is still waiting for processes or addresses of resources to disappear."""
         return bool(self._pending_descriptors)
 
     def on_host_exit(self, host: str) -> None:
         """Terminate the processes and addresses that a dead resource host left behind.
 
-        Each stays on the list until it is gone, so the sentinel never confirms too early.
+        Each stays registered until it is gone, so the sentinel never reports it as stopped too early.
         """
         if self._pending_descriptors:
             return

@@ -1,13 +1,11 @@
 """Decide whether the daemon hangs and must be killed (design §2).
 
-The daemon hangs if it shows no progress for too long, or none after its start.
+The daemon hangs if it reports no progress for too long. Up to `MAX_CPU_WAIT_S` of run-queue wait is not counted,
+because a new process would wait just as long. The caller measures this wait only when `needs_cpu_wait` returns True,
+and so never for a healthy daemon.
 
-A daemon that is runnable but gets no CPU does not hang: a new process would wait just as long. So up to
-`MAX_CPU_WAIT_S` of run-queue wait does not count as silence. The caller measures this wait only when
-`needs_cpu_wait` returns True, after some silence, and so never for a healthy daemon.
-
-The coordinator role does not depend on this module. `core.authority.lease` releases a silent coordinator's role sooner,
-even if its daemon was only waiting for a CPU. The sentinel imports this module, so it uses only the standard library.
+The coordinator role does not depend on this module: `core.authority.lease` releases an unresponsive daemon's role
+sooner, even if it was only waiting for a CPU. The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -17,12 +15,9 @@ from typing import Final
 START_TIMEOUT_S: Final = 20.0
 """A daemon that shows no progress this long after its start hangs. A healthy one starts in a second."""
 MAX_CPU_WAIT_S: Final = 5.0
-"""The maximum CPU wait that does not count as silence.
-
-After a longer wait the daemon is replaced, because it may itself be keeping the CPUs busy."""
+"""The maximum run-queue wait that extends the hang timeout. Beyond it, the daemon itself may be hogging the CPUs."""
 SILENT_FRACTION: Final = 0.4
-"""The fraction of the hang timeout after which the sentinel measures a silent daemon's CPU wait. A healthy daemon
-reports progress more often."""
+"""The fraction of the hang timeout without progress after which the daemon's run-queue wait is measured."""
 
 
 class HangDetector:
@@ -42,16 +37,13 @@ class HangDetector:
         self._timeout_s = START_TIMEOUT_S
 
     def on_progress(self, now: float) -> None:
-        """Record that the daemon has shown progress."""
+        """Reset the hang timer, because the daemon has reported progress."""
         if self._timeout_s is not None:
             self._reset(now)
             self._timeout_s = self.hang_limit_s
 
     def on_stall(self, now: float) -> None:
-        """Reset the timer after the sentinel itself stalled, as on a frozen machine.
-
-        The daemon may have worked meanwhile, so silence during the stall proves nothing.
-        """
+        """Reset the hang timer after the sentinel itself stalled and may have missed the daemon's progress."""
         self._reset(now)
 
     def stop_watching(self) -> None:
@@ -59,11 +51,11 @@ class HangDetector:
         self._timeout_s = None
 
     def needs_cpu_wait(self, now: float) -> bool:
-        """Return True if the daemon is silent, so that the caller must measure its CPU wait."""
+        """Return True if the daemon's progress report is overdue, so its run-queue wait must be measured."""
         return self._timeout_s is not None and now - self._since >= SILENT_FRACTION * self.hang_limit_s
 
     def record_cpu_wait(self, total_s: float, now: float) -> None:
-        """Record the daemon's total CPU wait since its start, in seconds."""
+        """Record the total time that the daemon has spent waiting for a CPU since its start, in seconds."""
         if self._wait_before_s is None:
             self._wait_before_s = total_s
         # A CPU wait that began before the first measurement counts in full when it is over. But a wait is never longer
@@ -80,10 +72,7 @@ class HangDetector:
         return self._since + self._timeout_s + self._waited_s
 
     def detect_hang(self, now: float) -> float | None:
-        """Return how long the daemon has been silent if it hangs, otherwise None.
-
-        A hang is reported only once. After that, the process counts as dead.
-        """
+        """Return the seconds since the daemon's last progress if it hangs, else None. Each hang is reported once."""
         if self._timeout_s is None or now - self._since < self._timeout_s + self._waited_s:
             return None
         self.stop_watching()

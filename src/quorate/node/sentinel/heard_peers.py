@@ -1,4 +1,4 @@
-"""Summarize for the daemon what the sentinel knows about its peers. The sentinel imports this module."""
+"""Build the heartbeat status of each peer for the sentinel's report to the daemon."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 def summarize_peers(
     links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: PeerTimings, now: float
 ) -> tuple[Heard, ...]:
-    """Return what this node knows of each peer from its heartbeats and acknowledgements."""
+    """Return the status of each peer, derived from its latest heartbeat and acknowledgement."""
     heard = links.heard(now)
     return tuple(
         Heard(

@@ -44,17 +44,17 @@ class HeartbeatExchange:
         can_wait: bool,
         rests: bool,
     ) -> Frame:
-        """Return the datagram that carries a heartbeat to a node over a network.
+        """Build the datagram that carries a heartbeat to a node over a network.
 
-        It also acknowledges the node's heartbeat sent at `acknowledged_at`, if it echoes that heartbeat. With 0.0, it
-        acknowledges nothing.
+        It piggybacks an acknowledgement of the peer's heartbeat with the timestamp `acknowledged_at`, if that is the
+        timestamp being echoed. Pass 0.0 for no acknowledgement.
         """
         envelope = self.sessions.envelope_for(node, network, now)
         acknowledges = 0.0 < acknowledged_at == envelope.echo_sent_at
         return self._frame(node, network, message, envelope, acknowledges=acknowledges, can_wait=can_wait, rests=rests)
 
     def large_frame(self, node: int, network: str, message: Heartbeat, now: float, *, rests: bool) -> Frame | None:
-        """Return the same heartbeat as a large datagram that probes the path MTU, or None if no probe is due.
+        """Return a heartbeat padded to probe the path MTU, or None if no probe is due.
 
         It needs no acknowledgement, because the regular heartbeat gets one.
         """
@@ -71,7 +71,7 @@ class HeartbeatExchange:
         )
 
     def reply_frame(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
-        """Return the reply to `frame`, which lets its sender prove liveness or learn that it is refused."""
+        """Build the handshake reply to a heartbeat. The peer echoes it to prove liveness, unless `refused` is set."""
         envelope = self.sessions.reply_envelope(frame.envelope, frame.message.sent_at)
         return self._frame(frame.message.sender.node, network, message, envelope)._replace(refused=refused)
 
@@ -103,7 +103,10 @@ class HeartbeatExchange:
     def receive_heartbeat(
         self, frame: Frame, heartbeat: Heartbeat, network: str, now: float, timeout_s: float
     ) -> Receipt:
-        """Validate a heartbeat and measure its path. `timeout_s` is the suspicion time S between the two nodes."""
+        """Validate a heartbeat, and update the statistics of its network path.
+
+        `timeout_s` is the heartbeat timeout between the two nodes.
+        """
         node, envelope = heartbeat.sender.node, frame.envelope
         self.paths.record_datagram(node, network, now)
         peer_incarnation = SenderIdentity(heartbeat.sender.incarnation, heartbeat.boot_id)
@@ -132,9 +135,9 @@ class HeartbeatExchange:
             self.own_log_seen[node] = frame.seen_log
 
     def accept_acknowledgement(self, frame: Frame, acknowledgement: Acknowledgement, network: str) -> bool:
-        """Return True if an acknowledgement counts: it is new, and comes from its sender's current session."""
+        """Return True if an acknowledgement is valid: not a replay, and from its sender's current session."""
         return self.sessions.accept_acknowledgement(frame.envelope, acknowledgement.sender.node, network)
 
     def large_packet_networks(self, node: int, alive: tuple[str, ...]) -> tuple[str, ...]:
-        """Return those networks in `alive` that also deliver large packets to `node`."""
+        """Return the networks in `alive` on which MTU-sized packets to `node` are not being lost."""
         return tuple(network for network in alive if not self.paths.loses_large_packets(node, network))

@@ -52,13 +52,10 @@ Receive = Callable[[str, frames.Frame], None]
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatSocket:
-    """An open heartbeat socket, as it is handed over in a re-exec.
-
-    The undocumented fields are those of `_BoundSocket`.
-    """
+    """An open heartbeat socket, described so that it can be passed on when the sentinel re-executes."""
 
     recorded: str
-    """The recorded address of this node for which the socket is used."""
+    """The address of this node in the cluster configuration for which the socket is used."""
     descriptor: int
     device: str
     size: int
@@ -89,10 +86,7 @@ class HeartbeatSockets:
     """Sends and receives the datagrams of one node on all networks."""
 
     def __init__(self, node: int, keys: bytes, port: int, selector: selectors.BaseSelector, receive: Receive) -> None:
-        """Set up without sockets. `keys` is the content of the key file.
-
-        Incoming datagrams may be signed with any of the keys. Outgoing ones are signed with the first.
-        """
+        """`keys` is the content of the heartbeat key file. The first key signs; any key is accepted."""
         self.addresses: dict[int, dict[str, str]] = {}
         """The address of each node on each network."""
         self._peers: dict[int, dict[str, str]] = {}
@@ -130,9 +124,9 @@ class HeartbeatSockets:
         self.bind_missing()
 
     def bind_missing(self) -> None:
-        """Open sockets for own addresses that were missing so far, or that are on another interface now.
+        """Open a socket for each local address that has none yet, or has moved to another interface.
 
-        A failure with the same reason as before is not logged again.
+        A repeated failure is logged only once.
         """
         here = own_addresses()
         for network, recorded in self.addresses.get(self._node, {}).items():
@@ -146,28 +140,23 @@ class HeartbeatSockets:
             self._bind(network, recorded, address, device, size)
 
     def _replacement_address(self, network: str, here: Mapping[str, OwnAddress]) -> str:
-        """Return an address of this machine in the subnet of the other nodes on `network`.
-
-        Return "" if there is none.
-        """
         peers = [at for node in self.addresses if node != self._node and (at := self.addresses[node].get(network))]
         return next((own for own in here if any(_in_subnet(peer, own, here[own]) for peer in peers)), "")
 
     def peers(self) -> dict[int, tuple[str, ...]]:
-        """Return the other nodes, each with the networks on which this node can reach it.
+        """Return the other nodes, each with the local networks over which it is reachable.
 
-        Two nodes reach each other on the networks that they share. If they share none, this node uses its networks from
-        which routers lead to the other node.
+        These are the networks that both nodes share or, if there are none, the local networks that are routed to the
+        peer.
         """
         return {node: tuple(addresses) for node, addresses in self._peers.items()}
 
     def _addresses_to(self, node: int) -> dict[str, str]:
-        """Return the address of `node` for each network of this node from which `node` can be reached."""
         own, peer = self.addresses.get(self._node, {}), self.addresses.get(node, {})
         return {network: at for network, at in peer.items() if network in own} or routed_peer_addresses(own, peer)
 
     def open_sockets(self) -> tuple[HeartbeatSocket, ...]:
-        """Return the open sockets, for the hand-over in a re-exec."""
+        """Return the open heartbeat sockets, to be passed on when the sentinel re-executes."""
         return tuple(
             HeartbeatSocket(recorded, bound.socket.fileno(), bound.device, bound.size, bound.address)
             for recorded, bound in self._bound.items()
@@ -182,7 +171,7 @@ class HeartbeatSockets:
 
     @property
     def lacks_socket(self) -> bool:
-        """True if a recorded address of this node has no socket of its own."""
+        """True if one of this node's configured addresses has no heartbeat socket bound to it."""
         own = self.addresses.get(self._node, {}).values()
         return any(address not in self._bound or self._bound[address].address != address for address in own)
 
@@ -252,17 +241,14 @@ class HeartbeatSockets:
                 self._receive(network, frame)
 
     def _authenticate(self, datagram: bytes) -> frames.Frame | None:
-        """Authenticate a datagram and return its frame, or None if no heartbeat key matches.
-
-        There are several heartbeat keys only during a key replacement.
-        """
+        """Authenticate and decode a datagram, or return None. Several keys are valid during a key rotation."""
         for key in self._keys:
             with contextlib.suppress(frames.BadDatagram):
                 return frames.decode_frame(datagram, key)
         return None
 
     def _remember_sender(self, network: str, frame: frames.Frame, source: str) -> None:
-        """Remember a sender that does not use its recorded address, so that `send` also replies to the one it used."""
+        """Record a source address that differs from the peer's configured one, so that `send` also replies there."""
         node = frame.message.sender.node
         if source != self._peers.get(node, {}).get(network):
             self._unrecorded_senders[node, network] = frame.envelope.session, source
@@ -270,8 +256,8 @@ class HeartbeatSockets:
     def send(self, node: int, network: str, frame: frames.Frame) -> None:
         """Send one datagram to a node. If the network is down, it is silently lost.
 
-        A reply also goes to the request's source address. So a cloned machine can prove that it is alive despite its
-        different address, and the cluster can report it. All other datagrams go only to recorded addresses.
+        A reply also goes to the request's source address, so that a cloned machine with a different address can be
+        detected and reported. All other datagrams go only to configured addresses.
         """
         bound = self._bound.get(self.addresses.get(self._node, {}).get(network, ""))
         address = self._peers.get(node, {}).get(network)
@@ -288,7 +274,7 @@ class HeartbeatSockets:
 
 
 def family_of(address: str) -> socket.AddressFamily:
-    """Return the address family, IPv4 or IPv6, by the form of the address."""
+    """Return AF_INET or AF_INET6 for an IP address string."""
     return socket.AF_INET6 if ":" in address else socket.AF_INET
 
 
@@ -301,7 +287,6 @@ def own_addresses() -> dict[str, OwnAddress]:
 
 
 def _in_subnet(peer: str, address: str, own: OwnAddress) -> bool:
-    """Return True if a peer's address is in the subnet of an address of this machine."""
     there, here = address_bytes(peer), address_bytes(address)
     others = 8 * len(here) - own.prefix_length
     return (
@@ -322,7 +307,7 @@ def _device(own: OwnAddress | None, address: str) -> tuple[str, int]:
 
 
 class AddressAnnouncer:
-    """Announces this node's addresses with ARP or NDP on networks on which no other node is heard.
+    """Sends gratuitous ARP or NDP for this node's addresses on networks where no heartbeats arrive.
 
     A clone of this machine may be receiving the traffic for these addresses. An announcement brings it back.
     `core.network.address_announcements` decides when to announce.
@@ -335,7 +320,7 @@ class AddressAnnouncer:
         self._check_at = 0.0
 
     def announce(self, addresses: Mapping[str, str], now: float) -> None:
-        """Announce the addresses that are due. `addresses` has this node's own address on each network."""
+        """Send the gratuitous ARP or NDP packets that are due. `addresses` maps each network to the local IP."""
         if now < self._check_at:
             return
         self._check_at = now + ANNOUNCEMENT_CHECK_INTERVAL_S

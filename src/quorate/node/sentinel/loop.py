@@ -1,7 +1,7 @@
-"""Decide what the sentinel does when a datagram or an order arrives, or when time has passed.
+"""The sentinel's state machine: it handles heartbeats, messages from the daemon, and timers.
 
-The outputs are datagrams to send, reports for the daemon, and the command to terminate all resources. This module has
-no sockets, processes or store. `node.sentinel.sentinel` runs it with a selector, and the simulator calls it directly.
+The outputs are datagrams to send, reports for the daemon, and commands to freeze or terminate resources. This module
+does no I/O. `node.sentinel.sentinel` runs it with a selector, and the simulator calls it directly.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire.heartbeat import Frame
 
 STALLED_BEATS = 1.5
-"""If `tick` is called after more than this many heartbeat intervals, the sentinel has stalled.
+"""A gap of more than this many heartbeat intervals between calls of `tick` means that the sentinel has stalled.
 
-`tick` is due once per interval. Heartbeats missed during a stall prove nothing. STALLED_BEATS intervals plus the
-delay of one heartbeat are shorter than the suspicion time S. With a larger value, a coordinator that stalled for
-less than S would suspect every node (simulation seed 92)."""
+Heartbeats missed during a stall prove nothing. This many intervals plus the delay of one heartbeat must be shorter
+than the suspicion timeout. Otherwise a coordinator that stalled briefly would suspect every node (simulation seed
+92)."""
 
 
 TIMINGS_CHANGE_DELAY_S = 2.0
@@ -63,9 +63,9 @@ class HeardFrame(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class LoopState:
-    """The loop's state for a re-exec, so that no other node notices it (decision 0194).
+    """The heartbeat and lease state that survives the sentinel's re-exec, unnoticed by peers (decision 0194).
 
-    The re-executed sentinel learns about the peers by replaying their last datagrams.
+    The new process restores its view of the peers by replaying their last datagrams.
     """
 
     lease: LeaseState
@@ -81,10 +81,9 @@ class LoopState:
 
 
 class SentinelLoop:
-    """Makes all decisions of a sentinel.
+    """The sentinel's state machine for heartbeats and the lease. It does no I/O.
 
-    Call the method for an input, then `take_outputs` to get the outputs, then wait for the next input or until
-    `deadline`.
+    Call the method for an input, then `take_outputs`, then wait for the next input or until `deadline`.
     """
 
     def __init__(
@@ -104,7 +103,7 @@ class SentinelLoop:
         self.timings = timings
         """The hang timeout, and the heartbeat timings within a subnet."""
         self.paces = paces or PeerTimings(timings.pace)
-        """The heartbeat interval and the suspicion time S for each peer."""
+        """The heartbeat interval and the suspicion timeout for each peer."""
         self._quickest_s, self._slowest = self.paces.min_interval_s, self.paces.slowest
         self.lease = lease(node, timings, now)
         self.lease.ended = ended
@@ -169,9 +168,9 @@ class SentinelLoop:
         )
 
     def resume(self, state: LoopState, now: float) -> None:
-        """Continue from the state before a re-exec. The peers must be set first.
+        """Restore the state saved before the sentinel's re-exec. Call `set_peers` first.
 
-        The peers' silence during the re-exec does not count.
+        Heartbeats missed during the re-exec are not held against the peers.
         """
         self.exchange.sessions.sent = state.datagrams_sent
         self._serials = dict(state.serials)
@@ -200,12 +199,12 @@ class SentinelLoop:
         self.exchange.paths.set_paths(dict(peers), now)
 
     def networks_to(self, node: int, now: float) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """Return the networks on which `node` is heard, and those of them that also carry large packets."""
+        """Return the networks on which `node`'s heartbeats arrive, and the subset that passes the MTU probe."""
         working = self.links.alive_networks(node, now)
         return working, self.exchange.large_packet_networks(node, working)
 
     def set_member_log(self, log: MemberLog | None, now: float, *, in_use: bool, led: bool) -> None:
-        """Set the log position of this node's etcd member. If its state has changed, send heartbeats immediately."""
+        """Set the local etcd member's Raft log position for heartbeats. Send them now if its state has changed."""
         new = (log is None) != (self.log is None) or (in_use, led) != (self.log_in_use, self.log_led)
         self.log, self.log_in_use, self.log_led = log, in_use, led
         if new:
@@ -268,7 +267,7 @@ class SentinelLoop:
             self._report(now)
 
     def _let_rest(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
-        """Pause heartbeats to a healthy peer for one interval per peer, so all such peers cost as much as one."""
+        """Pause heartbeats to a healthy peer for N intervals (N peers), to keep the total traffic constant."""
         node, paths = heartbeat.sender.node, self.exchange.paths
         if self.resting.record_heartbeat(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
             intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to initiate
@@ -286,11 +285,10 @@ class SentinelLoop:
             self._schedule.align_to(node, now)
 
     def set_timings(self, timings: Timings, now: float, paces: PeerTimings | None = None) -> None:
-        """Change the heartbeat timings. Only an `Order` changes the lease duration.
+        """Change the heartbeat interval and timeout. The lease duration is not affected.
 
-        Nodes learn of a change one after the other. So each pair first uses the shorter of the two heartbeat intervals
-        and the longer of the two suspicion times, and switches once every node knows the new values. No node is
-        suspected because of a changed setting.
+        Nodes learn of a change at different times. So each pair first uses the shorter interval and the longer timeout,
+        and switches once every node has the new values. Thus the change causes no false suspicion.
         """
         wanted = (timings, paces or PeerTimings(timings.pace))
         if wanted == self._wanted_timings:
@@ -311,7 +309,7 @@ class SentinelLoop:
         self._send_heartbeats(now)
 
     def on_order(self, order: Order, now: float) -> None:
-        """Apply an order from the daemon, and report back."""
+        """Apply the daemon's `Order` (this node's role and the cluster membership), and queue a status report."""
         asked, up = self.lease.order.admitting, self.lease.order.up
         self._outputs += self.lease.apply_order(order, now)
         self.links.watch(self.lease.order.watched, now)
@@ -322,7 +320,7 @@ class SentinelLoop:
         self._report(now)
 
     def on_renewal(self, renewal: Renewal, now: float) -> None:
-        """Extend this node's authority, because the store has responded to a request of the daemon."""
+        """Extend this node's lease or coordinator role after the daemon has renewed it through etcd."""
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
         self._outputs += self.lease.renew(renewal, now)
@@ -333,28 +331,25 @@ class SentinelLoop:
             self._report(now)
 
     def on_progress(self, now: float) -> None:
-        """Record the daemon's progress, and report to it if the last report is older than an interval."""
+        """Record that the daemon is alive, and queue a status report if the last one is a heartbeat interval old."""
         self._daemon_progress_at = now
         self.lease.record_progress(now)
         if now - self._reported_at >= self._quickest_s:
             self._report(now)
 
     def on_all_terminated(self, incarnation: str, now: float) -> None:
-        """Record that all processes and addresses of an incarnation are certainly gone."""
+        """Record that all resource processes and addresses of this node's `incarnation` are confirmed gone."""
         self._outputs += self.lease.confirm_stopped(incarnation, now)
         self.links.watch(self.lease.order.watched, now)
         self._send_heartbeats(now)
         self._report(now)
 
     def limit_suspension(self, limits: SuspendLimitsByGroup | None) -> None:
-        """Set the suspension limit of each group that may run here.
-
-        With None, lease expiry terminates all resources.
-        """
+        """Set how long each group may stay frozen after the lease expires. With None, all groups are killed."""
         self.lease.limits = limits
 
     def on_settled(self, frozen: frozenset[str], now: float) -> None:
-        """Record that these groups are certainly frozen, and that all other resources are terminated."""
+        """Record that, after the lease expired, the groups in `frozen` are frozen and all others are killed."""
         self._outputs += self.lease.confirm_frozen(frozen, now)
         self._report(now)
 
@@ -369,7 +364,7 @@ class SentinelLoop:
         self._report(now)
 
     def tick(self, now: float) -> None:
-        """Do everything that is due at the time `now`, for example send heartbeats."""
+        """Run the timers: send due heartbeats, and check for lease expiry and unreachable peers."""
         if (self.timings, self.paces) != self._wanted_timings and now >= self._retime_at:
             self._use(*self._wanted_timings, now)
         if now - self._ticked_at > STALLED_BEATS * self._quickest_s:
@@ -404,22 +399,18 @@ class SentinelLoop:
         return self.lease.lease_until - self.timings.with_lease(self.lease.times).renew_margin_with(pace.heartbeat_s)
 
     def _report_due_at(self) -> float:
-        """Return when the daemon needs a report because acknowledgements are missing.
-
-        While they are missing, it gets one in every heartbeat interval.
-        """
+        """Return when to report to the daemon: when its lease renewal is due, then once per heartbeat interval."""
         due_at = self._renewal_due_at()
         return due_at if self._reported_at < due_at else self._reported_at + self._quickest_s
 
     def take_outputs(self) -> list[Output]:
-        """Return the outputs since the last call of `take_outputs`, and forget them."""
+        """Return and clear the queued outputs: datagrams to send, reports for the daemon, and effects."""
         outputs, self._outputs = self._outputs, []
         return outputs
 
     # ---------------------------------------------------------------- outputs
 
     def _send_heartbeats(self, now: float, *, due_only: bool = False) -> None:
-        """Send a heartbeat to every peer, or only to the peers for which one is due."""
         intervals = self._schedule.take_due(now, all_peers=not due_only)
         nodes = [node for node in self.peers if node != self.node and self.paces.of(node).heartbeat_s in intervals]
         if self.lease.order.may_rest:
@@ -429,7 +420,7 @@ class SentinelLoop:
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
     def _working(self, now: float) -> set[object]:
-        """Return a set that loses an element with each fault that this node or the coordinator notices."""
+        """Return a set that loses an element with each fault that this node or the coordinator detects."""
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
         _, whole_networks = self.networks_to(coordinator, now)
@@ -506,5 +497,5 @@ class SentinelLoop:
         )
 
     def report_now(self, now: float) -> None:
-        """Report immediately to a newly connected daemon, including the previous daemon's last order."""
+        """Queue a status report for a newly connected daemon, with the last `Order` that its predecessor sent."""
         self._report(now, with_order=True)

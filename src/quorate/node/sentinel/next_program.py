@@ -38,11 +38,11 @@ DONE: Final = b"done"
 
 
 class Reexecutor:
-    """Saves the sentinel's state, and re-executes the sentinel when the daemon requests it.
+    """Saves the sentinel's state, and re-executes the sentinel with a new release when the daemon requests it.
 
     `options` are the settings of node.toml. `state` returns the current state, or None if it cannot be handed over now.
-    `respond` sends a message to the daemon. `stand_in` is called in the stand-in, before it takes over the sentinel's
-    work.
+    `respond` sends a message to the daemon. `stand_in` is called in the forked child that acts as the sentinel until
+    the new program is ready.
     """
 
     def __init__(
@@ -64,7 +64,7 @@ class Reexecutor:
         self._stand_in = stand_in
 
     def save_state(self) -> None:
-        """Write the current state to the hand-over file, for a dry run of the new release."""
+        """Write the sentinel's state to a file, so that the new release can test resuming from it."""
         state = self._state()
         if state is None:
             self._respond(channel.StateCopied("the sentinel is killing processes or removing addresses right now"))
@@ -77,9 +77,9 @@ class Reexecutor:
             self._respond(channel.StateCopied())
 
     def execute_pending(self) -> None:
-        """Re-execute this process if that was requested.
+        """Re-execute the sentinel if the daemon has requested it.
 
-        This returns in the stand-in, which acts as the sentinel until the new program is ready. In the original
+        This returns in a forked child, which acts as the sentinel until the new program is ready. In the original
         process, it returns only if the exec fails.
         """
         if self.pending is None:
@@ -94,7 +94,7 @@ class Reexecutor:
             )
 
     def _execute(self, pending: channel.ReplaceProgram) -> socket.socket | None:
-        """Fork and exec. Return the socket to the new program in the stand-in, and None if the exec fails."""
+        """Fork, and exec in the parent. Return a socket to the parent in the child, or None if the exec fails."""
         log(f"the sentinel replaces its program by {pending.python}")
         own, of_next = socket.socketpair()
         was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start
@@ -130,9 +130,9 @@ class Reexecutor:
         return None
 
     def _hand_over(self, request: str, next_program: socket.socket) -> None:
-        """Send the state and the open sockets to the new program, which is ready, and exit.
+        """Send the sentinel's state and sockets to the re-executed process, and exit.
 
-        If the sentinel must first finish something, return and retry in the next step of its loop.
+        If the state cannot be handed over yet, return; the event loop calls this again.
         """
         state = self._state()
         if state is None:
@@ -151,7 +151,7 @@ class Reexecutor:
 
 
 def read_state(file_paths: FilePaths) -> HandOver:
-    """Read the state from the hand-over file. Raises BadHandOver."""
+    """Read the state that the sentinel saved for its re-exec. Raises `BadHandOver`."""
     try:
         key = file_paths.heartbeat_key.read_bytes()
     except OSError as problem:
@@ -160,9 +160,9 @@ def read_state(file_paths: FilePaths) -> HandOver:
 
 
 def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
-    """Notify the stand-in that this program is ready, and return the state with the sockets that it sends.
+    """After a re-exec, receive the state and sockets from the fork that acted as the sentinel meanwhile.
 
-    From then on, this program is the sentinel. Raises OSError and BadHandOver.
+    From then on, this process is the sentinel. Raises OSError and `BadHandOver`.
     """
     with socket.socket(fileno=descriptor) as stand_in:
         stand_in.sendall(READY)
@@ -178,7 +178,7 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
 
 
 def dry_run_resume(file_paths: FilePaths, now: float) -> None:
-    """Dry-run a resume from the saved state, to prove that this release can take over. Raise if it cannot."""
+    """Test that this release can resume from the running sentinel's saved state. Raise if it cannot."""
     state, known = read_state(file_paths), StartupConfig.read(file_paths)
     loop = SentinelLoop(
         known.node,

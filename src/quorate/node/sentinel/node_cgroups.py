@@ -46,7 +46,7 @@ class NodeCgroups:
 
     @property
     def node(self) -> Path:
-        """The cgroup of the processes that the node cannot work without."""
+        """The cgroup of the sentinel, the daemon and etcd."""
         return self.top / NODE
 
     @property
@@ -61,7 +61,7 @@ class NodeCgroups:
 
     @property
     def tools(self) -> Path:
-        """The cgroup of all other processes. They have no CPU priority, and are never frozen."""
+        """The cgroup of auxiliary processes such as the web console. They have no CPU priority and are never frozen."""
         return self.top / TOOLS
 
     @property
@@ -108,5 +108,4 @@ def join_cgroup(group: Path, process: int = 0) -> None:
 
 
 def _enable_controllers(group: Path, controllers: Sequence[str]) -> None:
-    """Enable these controllers for the children of `group`. Raises OSError."""
     (group / "cgroup.subtree_control").write_text(" ".join(f"+{controller}" for controller in controllers))

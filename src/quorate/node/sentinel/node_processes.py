@@ -113,7 +113,6 @@ class NodeProcesses:
         self.children.keep_running(f"{HOST_PREFIX}{name}", self._host_argv(name), now)
 
     def _host_argv(self, name: str) -> tuple[str, ...]:
-        """Return the command line of a resource host."""
         paths = self._file_paths
         return (
             *python_module("quorate.resource_host", "--name", name),
@@ -152,14 +151,14 @@ class NodeProcesses:
     # ---------------------------------------------------------------- upgrades
 
     def become_stand_in(self) -> None:
-        """Switch to stand-in mode: only signal the processes, because they are not children of this process."""
+        """Stop reaping and restarting processes: this is the fork that acts as the sentinel during a re-exec."""
         self.is_stand_in = True
         for child in self.children.table.values():
             if child.pidfd >= 0:
                 self._selector.unregister(child.pidfd)
 
     def take_over(self, previous: Iterable[ChildState], upgrade: str, now: float) -> None:
-        """Adopt the processes from before a re-exec. `upgrade` is the ID of the upgrade."""
+        """Adopt the child processes from before the sentinel's re-exec. `upgrade` is the ID of the upgrade."""
         self.children.take_over(previous, now)
         self.children.stop(CONSOLE)  # the next browser starts the one of this release
         self._upgrade = upgrade
@@ -174,7 +173,7 @@ class NodeProcesses:
             self.children.keep_running(DAEMON, DAEMON_ARGV, now)
 
     def on_daemon_connected(self, now: float) -> None:
-        """Finish an upgrade, because this release's daemon has connected."""
+        """Kill any previous daemon and complete a pending upgrade, now that the new daemon has connected."""
         self.children.kill(PREVIOUS_DAEMON)  # two daemons must never act for one node
         if self._upgrade:
             self._request, self._upgrade = self._upgrade, ""
@@ -183,9 +182,9 @@ class NodeProcesses:
         self.report()
 
     def _replace_hosts(self, now: float) -> None:
-        """Start a resource host of this release. The previous hosts are renamed and keep their resources.
+        """Start a resource host of the new release. The old ones are renamed and keep their resources.
 
-        The daemon has just connected, so it knows no host yet. It stops a previous host once nothing runs there.
+        The daemon has just connected, so it knows no resource host yet. It stops an old one once nothing runs there.
         """
         directory = self._file_paths.hosts
         for child, pid in self.children.running().items():

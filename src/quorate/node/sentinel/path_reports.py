@@ -20,7 +20,7 @@ DAEMON_STALLED_MS: Final = 10_000
 
 
 class PathReporter:
-    """Decides when the daemon needs a new report about this node's paths."""
+    """Reports the state of the network paths to each peer to the daemon, periodically and on a change."""
 
     def __init__(self, exchange: HeartbeatExchange) -> None:
         self._exchange = exchange
@@ -29,11 +29,11 @@ class PathReporter:
         self._report_at = 0.0
 
     def resend_all(self) -> None:
-        """Make a report due immediately, because a daemon has just connected."""
+        """Force the next report of network path states, because a daemon has just connected."""
         self._report_at = 0.0
 
     def due_report(self, links: PeerMonitor, now: float) -> channel.Paths | None:
-        """Return the report for the daemon if one is due, otherwise None."""
+        """Return the state of all network paths to peers if a report to the daemon is due, else None."""
         paths = self._exchange.paths
         paths.detect_lost_paths(now)
         lost = paths.lost_paths()

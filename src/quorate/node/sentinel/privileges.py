@@ -121,7 +121,6 @@ class PrivilegeDropper:
 
 @contextlib.contextmanager
 def _collect_refusals(refused: list[str], effect: str) -> Iterator[None]:
-    """Suppress an OSError in this context, and add `effect` to `refused`."""
     try:
         yield
     except OSError as problem:
@@ -129,13 +128,11 @@ def _collect_refusals(refused: list[str], effect: str) -> Iterator[None]:
 
 
 def _paths_in(argv: Iterable[str]) -> list[Path]:
-    """Return the existing paths that a command line names."""
     values = (argument.partition("=")[2] if argument.startswith("--") else argument for argument in argv)
     return [path for path in map(Path, values) if path.is_absolute() and path.exists()]
 
 
 def _code_directories() -> list[Path]:
-    """Return the outermost non-system directories that contain Python and Quorate."""
     names = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix), *sys.path)
     found = list[Path]()
     for path in sorted({Path(name) for name in names if name.startswith("/") and name != "/"}):
@@ -145,7 +142,6 @@ def _code_directories() -> list[Path]:
 
 
 def _is_in_closed_directory(path: Path) -> bool:
-    """Return True if ordinary users cannot traverse one of this path's parents."""
     return any(not directory.stat().st_mode & stat.S_IXOTH for directory in (*path.parents, *path.resolve().parents))
 
 
@@ -155,7 +151,6 @@ def _drop_capabilities(numbers: Iterable[int]) -> None:
 
 
 def _bind_system_path(root: Path, path: Path) -> None:
-    """Make a system path visible below the new root, if this machine has it. Raises OSError."""
     if path.is_symlink():  # for example /lib, if it is a link to usr/lib
         mounted_path = _path_below(root, path)
         mounted_path.parent.mkdir(parents=True, exist_ok=True)
@@ -165,7 +160,6 @@ def _bind_system_path(root: Path, path: Path) -> None:
 
 
 def _bind_mount(root: Path, path: Path, flags: int = 0) -> Path:
-    """Bind-mount a path below the new root, and return its path there. Raises OSError."""
     mounted_path = _path_below(root, path)
     if path.is_dir():
         mounted_path.mkdir(parents=True, exist_ok=True)

@@ -84,7 +84,7 @@ class Child:
 
 @dataclass(frozen=True, slots=True)
 class ChildState:
-    """A child process as it is handed over in a re-exec. The fields are those of `Child`."""
+    """A child process of the sentinel, serialized so that it can be adopted after the sentinel's re-exec."""
 
     name: str
     pid: int
@@ -109,11 +109,7 @@ class Children:
         may_start: Callable[[str], bool] = lambda _: True,
         confine: Callable[[Child], None] = lambda _: None,
     ) -> None:
-        """Create an empty table of children.
-
-        `may_start` returns True if the named child may start now; otherwise it is called again later. `confine` is
-        called in each child, between fork and exec.
-        """
+        """`may_start(name)` can postpone a start by returning False. `confine` runs between fork and exec."""
         self._log = directory
         self._on_started = on_started
         self._on_exit = on_exit
@@ -137,7 +133,7 @@ class Children:
         self.start_due(now)
 
     def state(self) -> tuple[ChildState, ...]:
-        """Return all processes that run or must run, for the hand-over in a re-exec."""
+        """Return the running and scheduled child processes, to be adopted after the sentinel's re-exec."""
         return tuple(
             ChildState(
                 child.name,
@@ -179,7 +175,7 @@ class Children:
         return child
 
     def make_essential(self, name: str) -> None:
-        """Raise a running process's priority, because it takes over from its predecessor."""
+        """Give a running process the CPU priority and cgroup of the node's essential processes."""
         child = self.table[name]
         child.essential = True
         raise_priority(child.pid)
@@ -207,7 +203,7 @@ class Children:
         return {name: child.pid for name, child in self.table.items() if child.pid}
 
     def deadline(self) -> float | None:
-        """Return when the next child must be started."""
+        """Return the time of the next scheduled process start, in seconds since boot, or None."""
         return min((c.start_at for c in self.table.values() if c.start_at is not None), default=None)
 
     def start_due(self, now: float) -> None:

@@ -72,17 +72,17 @@ Each check lists all addresses from the kernel, which takes as long as ten heart
 
 
 class Sentinel:
-    """Runs all parts of the sentinel of one node.
+    """The sentinel's event loop: it sends heartbeats, holds the lease and supervises the node's processes.
 
-    `options` are the settings of node.toml. The sentinel ignores settings that it does not know.
+    `options` are the settings of node.toml. Unknown settings are ignored.
     """
 
     def __init__(
         self, file_paths: FilePaths, options: dict[str, object], lock: int, previous: HandOver | None = None
     ) -> None:
-        """Set up all parts. `previous` is the state from before a re-exec, and `lock` the lock file's descriptor.
+        """`lock` is the lock file's descriptor. `previous` is the state from before a re-exec.
 
-        Without `previous`, first terminate everything that a previous sentinel has left.
+        Without `previous`, first terminate all resources that an earlier sentinel has left.
         """
         self.file_paths = file_paths
         self.done = False
@@ -215,7 +215,6 @@ class Sentinel:
         self._processes.start(now)
 
     def _resume(self, previous: HandOver, now: float) -> None:
-        """Resume after a re-exec. The child processes are still running."""
         for message in previous.messages:
             self._handle_message(message)
         self.loop.resume(previous.loop, now)
@@ -230,7 +229,7 @@ class Sentinel:
         log("the sentinel has replaced its program; no lease has expired")
 
     def _state(self) -> HandOver | None:
-        """Return the state for a re-exec, or None while something is in progress that cannot be handed over."""
+        """Return the state to pass on in a re-exec, or None while an operation in progress prevents that."""
         loop, daemon, hosts = (
             self.loop.state(),
             self._daemon_connection.descriptor,
@@ -292,7 +291,6 @@ class Sentinel:
         )
 
     def _check(self, now: float) -> None:
-        """Check everything that is not as urgent as heartbeats and the lease."""
         self._processes.check(now)
         if now >= self._bind_at:
             self._bind_at = now + BIND_RETRY_INTERVAL_S
@@ -417,7 +415,6 @@ class Sentinel:
                 self._handle_process_command(message, now)
 
     def _handle_process_command(self, message: channel.ToSentinel | channel.ToDaemon, now: float) -> None:
-        """Start, stop or replace this node's processes, as the daemon requests."""
         match message:
             case channel.RunProcess(name=name, argv=argv):
                 self._processes.children.keep_running(name, argv, now, essential=True)
@@ -449,9 +446,10 @@ class Sentinel:
     # ---------------------------------------------------------------- lease expiry
 
     def _limit_suspension(self) -> None:
-        """Let the lease suspend groups, unless this process must terminate all resources when it expires.
+        """Decide whether an expired lease may freeze groups instead of killing them.
 
-        A stand-in is not the parent of the resource hosts, so its death would not kill them.
+        The fork that acts as the sentinel during a re-exec must not freeze: its death would not kill the resource
+        hosts.
         """
         known = self._settings.get(SuspendLimits)
         if (
@@ -465,7 +463,7 @@ class Sentinel:
             self.loop.limit_suspension(None)
 
     def _use_freezer(self, effect: Suspend | KillFrozenExcept | Resume | None) -> None:
-        """Execute or check an effect of a suspension. Terminate the incarnation if something may still be running."""
+        """Freeze, thaw or check the groups. If that fails, terminate all of this node's resources."""
         if self._freezer is None or self.loop.lease.revoked:
             return
         try:
@@ -510,7 +508,6 @@ class Sentinel:
             self._daemon_connection.send(channel.StopNode())
 
     def _stop_node(self) -> None:
-        """Stop all processes of the node: first the resources' programs, then the hosts, the daemon and etcd."""
         self._stopping = True
         self._stop_deadline = 0.0
         self._kill_at = boot_time_s() + CHILD_STOP_TIMEOUT_S
@@ -547,7 +544,7 @@ def _read_options(file_paths: FilePaths) -> dict[str, object]:
 def main() -> int:
     """Run the sentinel in the foreground until the node is stopped. Return the exit status.
 
-    With `CONTINUE_OPTION`, resume after a re-exec. With `TRY_OPTION`, only do a dry run of that.
+    With `--continue`, resume after a re-exec. With `--try`, only test that resuming would work.
     """
     file_paths = FilePaths.from_environment()
     if TRY_OPTION in sys.argv:

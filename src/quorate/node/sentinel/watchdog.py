@@ -42,7 +42,7 @@ class WatchdogFeeder:
     def take_over(self) -> None:
         """Disarm a watchdog that a previous sentinel left armed, or log that it may have reset the machine.
 
-        Call this only after all resources of the previous incarnation are terminated.
+        Call this only after all resources from the node's previous run are terminated.
         """
         try:
             left = json.loads(self._marker.read_text())
@@ -81,7 +81,7 @@ class WatchdogFeeder:
         )
 
     def step(self, *, safe: bool) -> None:
-        """Feed the watchdog if that is due and the node is safe. Called in every step of the sentinel's loop."""
+        """Feed the watchdog if it is due, but only if `safe`: the lease is valid, or no resource runs."""
         now = self._now()
         if self._device is None or not safe or now - self._fed_at < self.armed_s / FEEDS_PER_TIMEOUT:
             return
@@ -92,10 +92,7 @@ class WatchdogFeeder:
             log(f"the sentinel cannot signal the watchdog: {problem}; the watchdog will reset this machine")
 
     def disarm_if_safe(self, *, safe: bool) -> None:
-        """Disarm the watchdog, because the node is being stopped.
-
-        If resources may still run, the watchdog stays armed.
-        """
+        """Disarm the watchdog at shutdown, unless resources may still be running (`safe` is False)."""
         if self._device is None:
             return
         if not safe:

@@ -52,7 +52,7 @@ STORAGE_TIMEOUT_S = 5.0
 
 
 class ApiContext:
-    """Gives commands and queries access to this node, as `control.events.stream.EventContext` describes."""
+    """Gives the API's command and query handlers access to this node. Implements `EventContext`."""
 
     def __init__(
         self,
@@ -145,7 +145,7 @@ class ApiContext:
         return claimed or await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
 
     async def machine_facts(self, wait_s: float) -> MachineFacts:
-        """Return what this node knows about its machine. The speed of the disk comes from etcd's own counters."""
+        """Collect this machine's facts for cluster validation, including etcd's mean fsync time."""
         statuses = await collect_facts(self._context.file_paths)
         times = await self._sync_times(wait_s)
         cluster = self.view.cluster.record.name if self.view.cluster is not None else statuses.cluster
@@ -162,7 +162,7 @@ class ApiContext:
         return SentProbes()
 
     async def _sync_times(self, wait_s: float) -> tuple[float, int] | None:
-        """Retry until the member responds. Each request has the short timeouts that a takeover needs."""
+        """Return etcd's total fsync time and count. Retry for up to `wait_s`, because each request times out fast."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(wait_s):
                 while endpoint := self._context.own_member_url():
@@ -174,7 +174,7 @@ class ApiContext:
         return None
 
     def vote_change_blocker(self) -> str:
-        """Return why a change of votes is delayed. Only the coordinator knows; other nodes return ""."""
+        """Return the reason why an etcd membership change is delayed; "" if none is, or if not the coordinator."""
         return self._votes_waiting() if self.leads() else ""
 
     def entropy(self, count_bytes: int) -> bytes:

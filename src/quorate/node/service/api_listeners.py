@@ -1,7 +1,7 @@
 """Start and stop the API's listeners.
 
-The API code is imported in a thread, after the node's own work has started and its lease is safe. So the sentinel does
-not take a restarted daemon for hung, and a node that is up alone keeps its resources.
+The API code is imported in a thread, and only after the lease has been renewed. Otherwise the slow import could make
+the sentinel kill a restarted daemon as hung, or cost a single-node cluster its lease.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ class ApiListeners:
         await self._listen_for_cluster()
 
     def console_problem(self) -> Problem | None:
-        """Return a problem if the web console did not start for the last browser."""
+        """Return a warning if the web console failed to start on the last browser request, else None."""
         if self._console_proxy is None or not self._console_proxy.start_has_failed:
             return None
         node, file = self._context.own_spec().name, self._context.file_paths.log / "console.log"
@@ -107,7 +107,6 @@ class ApiListeners:
             await self._open_console(self._cluster_addresses, "cluster")
 
     async def _open_console(self, addresses: Iterable[str], certificate: str) -> None:
-        """Serve the web console on these addresses, with the named certificate."""
         directory, port = self._context.file_paths.pki, self._context.settings.console_port
         if self._console_proxy is None:
             return
@@ -137,7 +136,6 @@ class ApiListeners:
             self._listen_at_new_addresses()
 
     def _listen_at_new_addresses(self) -> None:
-        """Listen at the addresses that this node got after its start, for example on a network that was found later."""
         if new := set(self._context.own_spec().addresses.values()) - self._own_addresses:
             self._own_addresses |= new
             self._run_loop.supervise("API", lambda: self._listen(sorted(new)))
@@ -180,7 +178,6 @@ def _log_problems(problems: Iterable[Problem]) -> None:
 
 
 def _load_console(context: NodeContext) -> tuple[ConsoleProxy, ConsoleSocket] | None:
-    """Return the web console's proxy and socket, or None if this node has no console."""
     from quorate.api.listeners.console_proxy import ConsoleProxy
     from quorate.api.listeners.server import ConsoleSocket
 
@@ -192,7 +189,6 @@ def _load_console(context: NodeContext) -> tuple[ConsoleProxy, ConsoleSocket] | 
 
 
 def _load_forwarder() -> type[Forwarder]:
-    """Import the code that sends requests to other nodes, and return its class."""
     from quorate.api.forwarding import Forwarder
 
     load_library()

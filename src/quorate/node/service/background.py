@@ -149,11 +149,9 @@ class BackgroundTasks:
         )
 
     async def _is_ahead(self) -> bool:
-        """Return True if the store lacks changes that this node has read. Raises StoreError."""
         return await self.read_position.is_ahead() or await self.store_snapshot.is_ahead()
 
     async def _is_listed(self, member: str) -> bool:
-        """Return True if etcd has a member with this ID. Raises StoreError."""
         try:
             return any(
                 f"{one.id:x}" == member
@@ -236,14 +234,12 @@ class BackgroundTasks:
         return (await run_in_thread(cluster_status, self._api)).problems
 
     async def _take_backup(self) -> BackupArchive:
-        """Take a scheduled backup of the whole store."""
         await _load_backup_code()
         from quorate.control.backup.backup import take_backup
 
         return await take_backup(self._api, "cluster", "scheduled")
 
     async def _pack_snapshot(self, snapshot: StoreSnapshot) -> BackupArchive:
-        """Pack the content of this node's cache into an archive."""
         await _load_backup_code()
         from quorate.control.backup.backup import build_archive
 

@@ -24,9 +24,9 @@ class DecisionLog:
         self._logged_at: dict[tuple[int, str, int, str], float] = {}
 
     def log_rule(self, rule: int, branch: str, node: int, detail: str) -> None:
-        """Log that a rule of authority (design §4) was applied, but log the same decision at most once a second.
+        """Log a membership or lease decision with its rule number in design §4.
 
-        Some rules are applied again at every attempt.
+        The same decision is logged at most once a second, because some are repeated at every retry.
         """
         now_s, key = boot_time_s(), (rule, branch, node, detail)
         self._logged_at = {known: at for known, at in self._logged_at.items() if now_s - at < MIN_REPEAT_S}
@@ -38,7 +38,7 @@ class DecisionLog:
         )
 
     def log_assignment(self, assignment: Assignment) -> None:
-        """Log that the coordinator requests an assignment."""
+        """Log the coordinator's decision to assign a group to a node."""
         log.info(
             "assignment",
             group=assignment.group,
@@ -58,7 +58,7 @@ class DecisionLog:
         log.info(event, group=group, group_name=self._group_name(group), operation=self._operation(group))
 
     def resource(self, log_resource: str, level: str, text: str) -> None:
-        """Log a message of a resource, as the resource's host reported it."""
+        """Log a message that a resource has emitted through its resource host."""
         known = self._view.resources.get(log_resource)
         name, type_name = (known.record.name, known.record.type) if known else ("", "")
         operation = self._operation(known.record.group) if known else ""
@@ -73,7 +73,6 @@ class DecisionLog:
         )
 
     def _operation(self, group: str) -> str:
-        """Return the ID of the operation that brought the group to its current node."""
         known = self._view.assignments.get(group)
         return known.record.operation if known is not None else ""
 

@@ -1,4 +1,4 @@
-"""Abandon this node's store, because quorum was forced on another node (decision 0279)."""
+"""Abandon this node's etcd data after an administrator has forced quorum on another node (decision 0279)."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 
 def abandon_replaced_store(context: NodeContext) -> bool:
-    """Stop all resources and etcd if a node on a newer timeline is heard. Return True if the daemon must exit.
+    """If heartbeats show that quorum was forced without this node, stop all resources and etcd.
 
-    The etcd member cannot detect that itself: with the only vote, it never contacts another member.
+    Return True in that case; the daemon must then exit. etcd cannot detect this: a sole voter contacts no other member.
     """
     newer = {one.peer.node: one.epoch for one in on_newer_timeline(context.known_epoch, context.heard())}
     if not newer:

@@ -1,4 +1,4 @@
-"""The daemon's connection to a resource host: it translates commands for the host, and reports into states."""
+"""The daemon's connection to a resource host process: it sends commands and receives resource states."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ It is called after the state of each of these resources was reported. All other 
 
 
 class RelatedNames(LocalValue):
-    """The names of a resource's group, cluster and node, and those of its dependencies by ID."""
+    """What a resource host must know beyond a resource's spec: its group, cluster, node and dependencies."""
 
     group: str = ""
     depends_on: Mapping[str, str] = {}
@@ -109,7 +109,7 @@ class HostConnection:
         The value is the reason if the host has refused to open the resource, otherwise None."""
 
     async def run(self) -> None:
-        """Connect to the host and read its reports, reconnecting as needed. Never returns."""
+        """Connect to the resource host and read its reports, reconnecting as needed. Never returns."""
         while True:
             try:
                 reader, self._writer = await asyncio.open_unix_connection(self._path)
@@ -195,7 +195,7 @@ class HostConnection:
             self._on_state(resource, *outcome, NO_FLAGS)
 
     def send(self, command: Command) -> None:
-        """Send a command to the host. Without a connection it is lost, which the host's next inventory reveals."""
+        """Send a command to the resource host. If disconnected, drop it; states are resynchronized on reconnect."""
         match command:
             case BringOnline(spec=spec, token=token, promotion=promotion):
                 self._open(spec)
@@ -214,17 +214,17 @@ class HostConnection:
 
     @property
     def open_resources(self) -> frozenset[str]:
-        """The resources that are open in this host, online or not."""
+        """The IDs of the resources that are instantiated in this resource host, whether online or not."""
         return frozenset(self._open_resources)
 
     def close(self, resource: str, *, deleted: bool) -> None:
-        """Close the resource in the host. With `deleted`, the host notifies the resource type of the deletion."""
+        """Unload a resource from the resource host. With `deleted`, also notify its type of the deletion."""
         self._open_resources.discard(resource)
         self._opened.pop(resource, None)
         self._write(channel.Close(resource, deleted))
 
     def delete_unopened(self, spec: ResourceSpec) -> None:
-        """Notify the type of a deleted resource that was not open here."""
+        """Briefly load a deleted resource into the resource host, so that its type is notified of the deletion."""
         self._open(spec)
         self.close(spec.id, deleted=True)
 
@@ -235,24 +235,27 @@ class HostConnection:
         return channel.Promotion(given.generation, members, given.setting.copies, given.reached)
 
     def open(self, spec: ResourceSpec) -> None:
-        """Open a replicated resource in the host, so that it reports its replica's state."""
+        """Load a replicated resource into the resource host, so that it reports its replica's state."""
         self._open(spec)
 
     def send_replica_step(self, step: channel.ReplicaStep) -> None:
-        """Send the next step for an open resource's replica."""
+        """Send a replication command, such as follow or resync, to the resource host."""
         self._write(step)
 
     def announce(self, resource: str) -> None:
-        """Have the host announce an IP Address resource's address to its neighbors again."""
+        """Have the resource host resend gratuitous ARP or NDP for an `ip_address` resource."""
         self._write(channel.Control(0, resource, "announce"))
 
     def prepare(self, spec: ResourceSpec) -> None:
-        """Notify the host that the resource may soon come online on this node."""
+        """Notify the resource host that the resource may soon be started on this node."""
         self._open(spec)
         self._write(channel.Prepare(spec.id))
 
     async def search(self, resource: str, spec: ResourceSpec | None, *, may_stop: bool) -> str | None:
-        """Return what a resource's agent finds on this node, or "". Return None if it cannot be queried now."""
+        """Probe for leftovers of a resource on this node, and stop them if `may_stop` is set.
+
+        Return a description of what was found, "" if nothing was, or None if the probe cannot run now.
+        """
         if not self.has_reported:
             return None
         request = next(self._request_ids)
@@ -323,7 +326,7 @@ def _running(states: Iterable[channel.State]) -> frozenset[str]:
 def open_message(
     spec: ResourceSpec, related_names: RelatedNames = NO_RELATED_NAMES, *, maintained: bool = False
 ) -> channel.Open:
-    """Return the message that creates the instance of a resource in its host."""
+    """Build the `Open` message, which instantiates or updates a resource in a resource host."""
     return channel.Open(
         resource_id=spec.id,
         type_name=spec.type,

@@ -38,7 +38,7 @@ class HostNotifier:
         self._known: dict[str, ResourceSpec] = {}
 
     def related_names(self, spec: ResourceSpec) -> RelatedNames:
-        """Return the names of the objects that belong to the resource."""
+        """Look up a resource's group, cluster, node, dependencies and replica peers for its resource host."""
         view = self._decisions.view
         group = view.groups.get(spec.group)
         names = {
@@ -63,9 +63,9 @@ class HostNotifier:
         return node_name(self._decisions.view, node)
 
     def on_change(self, touched: Iterable[str] | None) -> None:
-        """Notify the hosts of the resources that have changed in the cache.
+        """Notify the resource hosts of changed and deleted resources.
 
-        `touched` are the changed keys, or None after a full reload of the store.
+        `touched` are the changed etcd keys, or None after a full reload.
         """
         affected = [one for one in self._affected_resources(touched) if not instance_node(one)]
         for resource in [*affected, *(instance_id(one, self._decisions.node) for one in affected)]:
@@ -79,7 +79,7 @@ class HostNotifier:
                 self._notify_deletion(previous)
 
     def send_missed_changes(self, connection: HostConnection) -> None:
-        """Send a host the changes that it has missed, after it has reported its open resources."""
+        """Send a reconnected resource host the current specs of its resources, and unload the deleted ones."""
         for resource in connection.open_resources:
             known = self._decisions.view.resources.get(resource)
             if known is not None:

@@ -52,7 +52,7 @@ CHILD_PREFIX = "host-"
 
 
 class HostConnections:
-    """Manages the connections to the resource hosts. `on_change` is called when the daemon must decide again."""
+    """Manages the connections to this node's resource hosts. Calls `on_change` when a state has changed."""
 
     def __init__(
         self,
@@ -92,19 +92,19 @@ class HostConnections:
         decisions.update_shared_host(ready=False)
 
     def start(self, tasks: asyncio.TaskGroup) -> None:
-        """Connect to the running hosts, after the store has been read. Further calls do nothing."""
+        """Connect to the running resource hosts. Call this after the first read of etcd. Idempotent."""
         if self._group is None:
             self._group = tasks
             self.connection(SHARED_HOST)  # the sentinel has already started the shared host
             self._connect_dedicated()
 
     def stop(self) -> None:
-        """Close every connection. The hosts continue to run."""
+        """Close all connections. The resource host processes keep running."""
         for task in self._tasks.values():
             task.cancel()
 
     def connection(self, name: str) -> HostConnection:
-        """Get or create the connection to a host. The sentinel starts a dedicated host that is not running yet."""
+        """Get or create the connection to a resource host, and have the sentinel start that process if needed."""
         connection = self._connections.get(name)
         if connection is None:
             connection = HostConnection(
@@ -132,7 +132,7 @@ class HostConnections:
         return self._group.create_task(work, name=name, context=Context())  # not in the calling task's pool
 
     def on_processes(self, children: dict[str, int]) -> None:
-        """Connect to the hosts that a previous daemon requested. `children` are the sentinel's processes."""
+        """Update from the sentinel's process list, and connect to resource hosts started for a previous daemon."""
         names = {child.removeprefix(CHILD_PREFIX) for child in children if child.startswith(CHILD_PREFIX)}
         self._children = frozenset(name for name in names if name.startswith(OWN_PREFIX))
         if self._group is not None:
@@ -144,7 +144,7 @@ class HostConnections:
             self.connection(name)
 
     def send_command(self, command: Command) -> None:
-        """Send a command to the host that runs the command's resource."""
+        """Route a resource command to the resource host that runs the resource."""
         match command:
             case BringOnline(spec=spec, is_restart=is_restart):
                 self._restarts[spec.id] += is_restart
@@ -162,10 +162,10 @@ class HostConnections:
                     connection.send(command)
 
     def _host_for(self, spec: ResourceSpec) -> HostConnection:
-        """Return the host in which a resource starts.
+        """Return the connection to the resource host in which a resource must start.
 
-        A replica stays in the host that has it open until that host exits. Its standby runs there although its state is
-        offline, and two instances would work on the same data.
+        A replica stays in its current host until that exits: its standby runs there although the resource is offline,
+        and a second instance would work on the same data.
         """
         specified = self.connection(host_of(spec))
         if not spec.is_replicated:
@@ -174,7 +174,7 @@ class HostConnections:
         return max(holders, key=lambda one: spec.id in one.running, default=specified)
 
     def announce_addresses(self) -> None:
-        """Have the hosts announce all of this node's virtual IPs to the neighbors again."""
+        """Have the resource hosts resend gratuitous ARP or NDP for all of this node's virtual IPs."""
         known = self._decisions.view.resources
         for connection in self._connections.values():
             for resource in connection.running & known.keys():
@@ -182,7 +182,7 @@ class HostConnections:
                     connection.announce(resource)
 
     def send_replica_order(self, wanted: ReplicaOrder) -> None:
-        """Send the next step for its replica to the host of a replicated resource."""
+        """Send a replication command, such as follow or resync, to the resource host of a replicated resource."""
         spec, view = wanted.spec, self._decisions.view
         connection = self._host_for(spec)
         if self._previous_hosts_missing():  # the primary may run there
@@ -261,13 +261,16 @@ class HostConnections:
             self._on_change()
 
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
-        """Notify the hosts that these resources may soon come online on this node."""
+        """Notify the resource hosts that these resources may soon be started on this node."""
         for spec in specs:
             if not self._previous_hosts_missing():
                 self._host_for(spec).prepare(spec)
 
     async def search(self, resource: str, *, may_stop: bool) -> str | None:
-        """Return what a resource's agent finds on this node, or "". Return None if it cannot be queried now."""
+        """Probe for leftovers of a resource on this node, and stop them if `may_stop` is set.
+
+        Return a description of what was found, "" if nothing was, or None if the probe cannot run now.
+        """
         if self._group is None or not self.all_reported():
             return None
         if any(resource in connection.running for connection in self._connections.values()):
@@ -277,7 +280,7 @@ class HostConnections:
         return await self.connection(host_of(spec) if spec else SHARED_HOST).search(resource, spec, may_stop=may_stop)
 
     def stop_unused_hosts(self) -> None:
-        """Stop each dedicated host whose resource was deleted or no longer needs it."""
+        """Stop each single-resource host process whose resource was deleted or no longer needs it."""
         if len(self._connections) == 1:
             return
         wanted = {host_of(known.record) for known in self._decisions.view.resources.values()} | {SHARED_HOST}
@@ -293,14 +296,14 @@ class HostConnections:
             self._send_to_sentinel(channel.EndProcess(f"{CHILD_PREFIX}{name}"))
 
     def _forget_replicas(self, connection: HostConnection) -> None:
-        """Keep a host's replicas from becoming primary until they are reopened, perhaps in another host."""
+        """Keep a resource host's replicas from being promoted until they are reopened, perhaps in another host."""
         self._decisions.on_host_connected(connection.open_resources)
         self._waiting_replicas |= connection.open_resources
 
     # ---------------------------------------------------------------- reports from hosts
 
     def _connections_with(self, resource: str) -> list[HostConnection]:
-        """Return the connections to the hosts that have the resource now. Its spec may already name another host."""
+        """Return the connections to the resource hosts that run a resource. Its spec may already name another."""
         connections = [connection for connection in self._connections.values() if resource in connection.running]
         if connections:
             return connections
@@ -330,10 +333,7 @@ class HostConnections:
         _ = self._spawn(respond(), f"request of {message.resource_id}")
 
     def all_reported(self) -> bool:
-        """Return True if every host has reported all its resources.
-
-        No part of a host's first report may be delayed, because the states of a group would then contradict each other.
-        """
+        """Return True if every resource host has sent its initial list of resource states."""
         return all(connection.has_reported for connection in self._connections.values())
 
     async def _report_after(
@@ -358,9 +358,9 @@ class HostConnections:
             self.stop_unused_hosts()
 
     def _decide_soon(self, resource: str) -> None:
-        """Schedule one decision for all reports that have arrived.
+        """Schedule one run of the daemon's state machine for a whole batch of resource state reports.
 
-        If hundreds of resources come online together, one decision per report would take seconds.
+        If hundreds of resources come online together, one run per report would take seconds.
         """
         if not self._undecided:
             asyncio.get_running_loop().call_soon(self._decide)
@@ -375,7 +375,6 @@ class HostConnections:
         return next((group for group, run in self._decisions.runs.items() if resource in run.resources), "")
 
     def _resources_of(self, host: str) -> frozenset[str]:
-        """Return a host's resources: those whose spec names this host, and those that the host has."""
         view = self._decisions.view.resources
         specified = {resource for resource, known in view.items() if host_of(known.record) == host}
         # The instance of a node that was declared down has left the cache, but the daemon may still think that it runs.
@@ -399,11 +398,11 @@ class HostConnections:
         self._decisions.on_contact_lost(self._resources_of(host))
 
     def _on_inventory(self, host: str, current: frozenset[str]) -> None:
-        """Process a host's inventory. Resources that are not in it have stopped.
+        """Process a resource host's full list of resources. Those that are not in it have stopped.
 
         That is certain, because the sentinel restarts a host only after everything that its predecessor started is
-        gone. But a resource can still run in a host of a previous release, so the other inventories wait until all
-        those hosts have reported.
+        gone. But after an upgrade, a resource can still run in a host of the old release, so the other lists wait until
+        all those hosts have reported.
         """
         if not host.startswith(PREVIOUS_PREFIX) and self._previous_hosts_missing():
             self._waiting_inventories[host] = current
@@ -447,6 +446,5 @@ class HostConnections:
                 self._on_inventory(host, current)
 
     def _previous_hosts_missing(self) -> bool:
-        """Return True if a host of a previous release has not reported its resources yet."""
         previous = (name for name in self._children if name.startswith(PREVIOUS_PREFIX))
         return any(name not in self._connections or not self._connections[name].has_reported for name in previous)

@@ -1,9 +1,9 @@
 """Wait after startup until the node's network links are up, before it forms a cluster (decision 0067).
 
-Switches and bonds may bring a link up many seconds after boot. A node that hears nobody because its links are down must
-not conclude that it is alone. The wait lasts at most `link_wait_s`. It does not delay joining an active cluster,
-because a node must be heard to be admitted. After the wait, `core.authority.cluster_formation` listens on the working
-links for the suspicion time.
+Switches and bonds may bring a link up many seconds after boot. A node that receives no heartbeats because its links are
+down must not conclude that it is alone. The wait lasts at most `link_wait_s`. It does not delay joining an active
+cluster, which needs working heartbeats anyway. After the wait, `core.authority.cluster_formation` listens for peers for
+the suspicion timeout.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def working_addresses() -> frozenset[str] | None:
 
 
 class LinkWait:
-    """Waits for the links of this node after a start. `on_ready` is called once, when the node may form a cluster."""
+    """Waits at startup for this node's network links, then calls `on_ready` once to allow forming a cluster."""
 
     def __init__(
         self,
@@ -50,7 +50,7 @@ class LinkWait:
 
     @property
     def problem(self) -> Problem | None:
-        """The warning that this node waits for its links. None if the node does not wait."""
+        """A warning while this node is waiting for its network links, else None."""
         if not self.missing:
             return None
         return warning(
@@ -94,9 +94,9 @@ def missing(addresses: Mapping[str, str], usable_addresses: frozenset[str]) -> t
 def lost_addresses(
     addresses: Mapping[str, str], quiet: Iterable[str], usable_addresses: frozenset[str] | None
 ) -> tuple[str, ...]:
-    """Return the addresses by which the other nodes know this machine, if none is on a link that is up.
+    """Return this node's heartbeat addresses if none of them is on a link that is up, else an empty tuple.
 
-    Addresses on `quiet` networks do not count, because those carry no heartbeats.
+    `quiet` names the networks that carry no heartbeats.
     """
     known_by = {network: address for network, address in addresses.items() if network not in set(quiet)}
     if usable_addresses is None or len(missing(known_by, usable_addresses)) < len(known_by):

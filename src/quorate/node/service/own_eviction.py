@@ -1,12 +1,9 @@
-"""Make this node leave the cluster when it is evicted, and exit once it is unlisted (behaviours 02 §5.3).
+"""Shut this node down when it is evicted from the cluster (behaviours 02 §5.3).
 
 An evicted node that is up first leaves as in a clean stop. Its etcd member keeps running until the vote is removed,
-because with two voters every change of votes needs both. Once the store no longer lists the node, all its processes
-exit and the sentinel archives its state directory. A machine that was down during the eviction does the same at its
-next start.
-
-The coordinator removes an evicted node's records (`node.tasks.evictions`). After every store change, this module checks
-whether the node is still listed.
+because with two voters every membership change needs both. Once the coordinator has removed the node's records
+(`node.tasks.evictions`), all its processes exit and the sentinel archives its state directory. A machine that was down
+during the eviction does the same at its next start.
 """
 
 from __future__ import annotations
@@ -38,11 +35,11 @@ class OwnEviction:
 
     @property
     def unlisted(self) -> bool:
-        """True if the store has been read and does not list this node. A corrupt record counts as listed."""
+        """True if the cluster's node list has been read and lacks this node. A corrupt record counts as present."""
         return not self._context.view.authority.is_listed(self._context.node)
 
     def check(self) -> None:
-        """Check if this node is evicted or its cluster is being destroyed, and take the next step."""
+        """Begin shutting down if this node is being evicted or its cluster is being destroyed."""
         context = self._context
         if self.unlisted:
             self._handle_unlisted()

@@ -49,7 +49,6 @@ def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) 
 
 
 def _owner_instance(view: ClusterView, spec: ResourceSpec, active_role: str) -> ResourceInstance:
-    """Return the instance on the group's owner."""
     assignment = view.assignments.get(spec.group)
     owner = assignment.record.owner if assignment is not None else 0
     status = view.facts.get((owner, spec.group))
@@ -64,7 +63,6 @@ def _owner_instance(view: ClusterView, spec: ResourceSpec, active_role: str) -> 
 
 
 def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstance]:
-    """Yield the replicas that are in sync and follow the current primary."""
     assignment, up = view.assignments.get(spec.group), view.authority.up()
     if assignment is None or assignment.record.phase != "run":
         return

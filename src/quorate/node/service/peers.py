@@ -20,7 +20,7 @@ class PeerEndpoints:
     """Keeps the sentinel's peer addresses and the etcd client's endpoints up to date."""
 
     def __init__(self, context: NodeContext, trusts_own_member: Callable[[], bool]) -> None:
-        """`trusts_own_member` returns True if this node's etcd member needs no comparison with the others."""
+        """`trusts_own_member` returns False until the local etcd member's data has been verified."""
         self._context = context
         self._trusts_own_member = trusts_own_member
         self._last_sent: channel.Peers | None = None
@@ -46,7 +46,7 @@ class PeerEndpoints:
         self.update_endpoints()
 
     def on_report(self) -> None:
-        """Reorder the etcd endpoints if the set of nodes that the sentinel hears has changed."""
+        """Reorder the etcd endpoints if the sentinel's report shows a change in which peers are reachable."""
         context = self._context
         heard = {one.peer.node for one in context.heard() if not one.silent}
         silent_nodes = frozenset(spec.node for spec in context.nodes()) - heard - {context.node}
@@ -58,7 +58,7 @@ class PeerEndpoints:
             self.update_endpoints()
 
     def update_endpoints(self) -> None:
-        """Update the etcd client's endpoints. Doubtful members, such as those of unreachable nodes, are tried last."""
+        """Update the etcd client's endpoints. Unreachable, failed or unverified members are tried last."""
         context = self._context
         specs = {spec.node: spec.client_url for spec in context.nodes()}
         doubtful = [url for node, url in specs.items() if node in self._silent_nodes]

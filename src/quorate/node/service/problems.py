@@ -28,7 +28,7 @@ from quorate.runtime.clock import boot_time_s
 
 
 class NodeProblems(LocalValue):
-    """Collects the problems that only this node can report."""
+    """Collects the errors and warnings that this node detects locally and may be unable to write to etcd."""
 
     context: NodeContext
     background: BackgroundTasks
@@ -69,7 +69,6 @@ class NodeProblems(LocalValue):
         )
 
     def _store_unreachable(self) -> Problem | None:
-        """Return a problem with its remedy if the store does not respond."""
         context, report = self.context, self.context.report
         lease_over = report is not None and report.lease_until <= boot_time_s()
         nodes, own, age = context.nodes(), context.own_spec(), self.background.member_age
@@ -97,19 +96,16 @@ class NodeProblems(LocalValue):
         )
 
     def _clock(self) -> Problem | None:
-        """Return a problem if this node's clock is why the store does not respond."""
         context = self.context
         return clock_problem(context.file_paths.pki / "node.pem", context.own_spec().name, dt.datetime.now(dt.UTC))
 
     def _quorum_storage(self) -> Problem | None:
-        """Return why this node cannot use the quorum storage. Without a store, no other report can say so."""
         status = self.quorum.storage_status
         if not status.code:
             return None
         return error("quorum_storage_blocks", where="quorum", why=status.problem, steps=status.remedy)
 
     def _older_disk(self) -> Problem | None:
-        """Return a problem if this node's etcd member is blocked because of the data on its disk."""
         context = self.context
         what, known = self.background.member_age.problem(), context.view.store_member_status(context.node)
         if not what or (known is not None and known.fails):
@@ -117,10 +113,7 @@ class NodeProblems(LocalValue):
         return member_older_problem(context.own_spec().name, what)
 
     def _failed_tasks(self) -> Problem | None:
-        """Return a problem if background tasks have failed, and the store does not show that.
-
-        The task that writes it to the store can be one of them.
-        """
+        """Return a problem for failed background tasks that etcd does not show: the reporting task can fail too."""
         failed, known = self.context.supervisor.failures(), self.context.view.store_member_status(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
             return None
@@ -138,7 +131,6 @@ class NodeProblems(LocalValue):
         return error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps)
 
     def _taken_port(self) -> Problem | None:
-        """Return a problem if another program occupies a port of this node's etcd member."""
         ports, own = self.background.ports, self.context.own_spec()
         known = self.context.view.store_member_status(own.node)
         if not ports.port or (known is not None and known.fails):

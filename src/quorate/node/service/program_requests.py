@@ -1,8 +1,8 @@
-"""Handle the requests of programs that this node's resource hosts forward.
+"""Serve the requests for locks, keys and status that resources' programs send through their resource host.
 
-A program must not notice a daemon restart. So if the daemon does not know enough yet, it returns None, and the resource
-host retries. The same happens if the request names an old assignment: the host then learns the new number, or
-terminates the resource.
+A program must not notice a daemon restart. So if the daemon lacks the necessary state, it returns None, and the
+resource host retries. The same happens if the request names an outdated group assignment: the host then learns the
+current one, or terminates the resource.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ MAX_THREADS: Final = 8
 
 
 class ProgramRequests:
-    """Handles the requests of the resources' programs on this node.
+    """Serves the requests for locks, keys and status from the programs of this node's resources.
 
     `locks_known` returns True if every resource host has reported its locks.
     """
@@ -53,7 +53,7 @@ class ProgramRequests:
         self._threads = Pool(MAX_THREADS)
 
     async def handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
-        """Return the response, or None if the resource host should retry soon."""
+        """Handle a request from a resource's program. Return the response, or None to make the sender retry."""
         try:
             with use_pool(self._threads):
                 return await self._handle(host, message)
@@ -102,7 +102,6 @@ class ProgramRequests:
                     await asyncio.sleep(RETRY_S)
 
     def _primaries(self, specs: Iterable[ResourceSpec]) -> frozenset[str]:
-        """Return the resources that an OCF agent promotes."""
         found = set[str]()
         for spec in specs:
             manifest = self._types.find(spec.type) if spec.type.startswith("ocf:") else None
@@ -138,5 +137,4 @@ def _is_open_to_standbys(message: RequestToCluster) -> bool:
 
 
 def _lock_name(message: RequestToCluster) -> str:
-    """Return the lock name in a request's path, or "" if there is none."""
     return message.request.path.removeprefix(LOCKS_PATH).removeprefix("/")

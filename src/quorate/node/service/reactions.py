@@ -34,7 +34,7 @@ _ABOUT_NODES: Final = (
 
 
 class Reactions(LocalValue):
-    """Runs the daemon's reactions to each store change."""
+    """Updates the daemon's components after each change in the cluster database."""
 
     context: NodeContext
     run_loop: RunLoop
@@ -73,7 +73,6 @@ class Reactions(LocalValue):
         self.run_loop.step()
 
     def _save_cluster(self) -> None:
-        """Save what the daemon must know at its next start, before it can read the store."""
         context, view = self.context, self.context.view
         if (
             view.cluster is None
@@ -95,5 +94,4 @@ class Reactions(LocalValue):
 
 
 def _affects_nodes(key: str) -> bool:
-    """Return True if a change of this key can affect the addresses, timings or endpoints of nodes."""
     return key.startswith(_ABOUT_NODES) or (key.startswith(keys.STATUS) and key.endswith("/store"))

@@ -25,10 +25,10 @@ AGENT_DIRECTORY: Final = Path("/usr/lib/ocf/resource.d")
 
 
 class InstalledTypes:
-    """Finds this node's resource types by name.
+    """Looks up the manifests of the resource types installed on this node.
 
-    Some types, such as OCF agents, are read by a program that can take seconds, which must not block the event loop. So
-    `find` returns the cached result, and `why_unusable` reads the type again only when called in a thread.
+    Reading some types, such as OCF agents, runs a subprocess that can take seconds and must not block the event loop.
+    So `find` returns the cached result, and `why_unusable` reloads such a type only when called in a thread.
     """
 
     def __init__(self) -> None:
@@ -45,7 +45,7 @@ class InstalledTypes:
         return result if isinstance(result, Manifest) else None
 
     def why_unusable(self, type_name: str) -> str:
-        """Read a type. Return why this node cannot use it, or "" if it can. This can take seconds."""
+        """Load a resource type. Return an error message if it is unusable here, else "". This can take seconds."""
         if not is_in_event_loop() or not needs_subprocess(type_name):
             try:
                 self._manifests[type_name] = find_manifest(type_name)
@@ -57,7 +57,10 @@ class InstalledTypes:
         return "" if isinstance(result, Manifest) else result
 
     def read_code(self, type_name: str, code: str) -> Manifest | str:
-        """Return the manifest in a type's code, or why this node cannot use it. In a thread, bypass the cache."""
+        """Return the manifest that a resource type's source code defines, or an error message.
+
+        In the event loop, only the cached result is available. In a thread, the code is read again.
+        """
         key = type_name, version_of(code.encode())
         if not is_in_event_loop():
             try:
@@ -69,9 +72,9 @@ class InstalledTypes:
         return self._code_manifests[key]
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
-        """Return why a type rejects these properties, or None.
+        """Validate a resource's properties with its type. Return the violation, or None if they are valid.
 
-        This may run an OCF agent, or inspect a unit or paths.
+        This may run an OCF agent, or inspect a systemd unit or paths.
         """
         if unit := unit_of(type_name):
             return asyncio.run(_unit_violation(unit))

@@ -1,4 +1,4 @@
-"""Run the daemon's decisions step by step, and execute their outputs in asyncio tasks."""
+"""Drive the daemon's state machine, and execute its outputs in asyncio tasks."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from quorate.wire import sentinel_channel as channel
 
 
 class RunLoop:
-    """Runs the daemon's decisions step by step. Only `exit` may be called before `start`."""
+    """Drives the daemon's state machine, and executes its outputs. Only `exit` may be called before `start`."""
 
     def __init__(self, context: NodeContext, decisions: DaemonDecisions, decision_log: DecisionLog) -> None:
         self._context = context
@@ -59,7 +59,7 @@ class RunLoop:
         """Set when the process must exit."""
 
     def start(self, tasks: asyncio.TaskGroup, hosts: HostConnections, checkpoints: CheckpointTask) -> None:
-        """Start executing the daemon's decisions as tasks of this task group."""
+        """Attach the task group and the components that execute the state machine's outputs."""
         self._tasks, self._hosts, self._checkpoints = tasks, hosts, checkpoints
 
     @property
@@ -75,7 +75,7 @@ class RunLoop:
         task.add_done_callback(self._requests.discard)
 
     def supervise(self, name: str, work: Callable[[], Awaitable[None]], pool: Pool | None = None) -> None:
-        """Run non-essential work in the background. After an error it restarts, and the status shows that."""
+        """Run non-essential work in the background. If it raises, it is restarted and reported in the status."""
 
         async def supervised() -> None:
             with use_pool(pool):
@@ -98,9 +98,9 @@ class RunLoop:
         self.ended.set()
 
     async def step_regularly(self) -> None:
-        """Take a step in each heartbeat interval, or less often while idle.
+        """Run the state machine once per heartbeat interval, or less often while idle. Never returns.
 
-        Also report progress to the sentinel, which otherwise takes the daemon for hung.
+        Also send keepalives to the sentinel, which otherwise kills the daemon as hung.
         """
         while True:
             if self._context.cache_updated_at:
@@ -115,24 +115,24 @@ class RunLoop:
                 await asyncio.sleep(self._context.timings.progress_interval_s)
 
     def _report_progress(self, now: float) -> None:
-        """Report progress to the sentinel, unless that was just done.
-
-        The sentinel replies with a report only once per heartbeat interval, so more messages would only wake it.
-        """
+        """Send a keepalive to the sentinel, at most once per heartbeat interval. More would only wake it."""
         report, interval_s = self._context.report, self._context.timings.heartbeat_s
         if report is None or now - min(self._progress_at, report.now) >= interval_s:
             self._progress_at = now
             self._context.send_to_sentinel(channel.Progress())
 
     def step_if_needed(self) -> None:
-        """Take a step if something has changed or is due."""
+        """Run the state machine if an input has changed or a timer is due."""
         if self._decisions.needs_step(boot_time_s()):
             self.step()
         elif self._timer is None:
             self._set_timer()
 
     def step_soon(self) -> None:
-        """Take a step in an essential task. Supervised tasks use this, because they would hide an error of the step."""
+        """Schedule a run of the state machine in a new task, so that an error in it terminates the daemon.
+
+        Supervised tasks use this instead of `step`, because their supervisor would swallow the error.
+        """
 
         async def step() -> None:
             self.step()
@@ -140,7 +140,7 @@ class RunLoop:
         self.spawn(step())
 
     def step(self) -> None:
-        """Make all decisions that are due, and execute their outputs."""
+        """Run one iteration of the daemon's state machine, and execute its outputs."""
         if self._tasks is None or self._stepping:
             return
         context = self._context
@@ -193,10 +193,7 @@ class RunLoop:
         self.ended.set()
 
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
-        """Record that a delayed command to bring a resource online was not sent.
-
-        `why` has the reason if the resource has failed. Otherwise `why` is empty.
-        """
+        """Record that a delayed start command was dropped. `why` is the error if the resource failed, else ""."""
         self._decisions.on_command_not_sent(spec, why)
         self.step()
 

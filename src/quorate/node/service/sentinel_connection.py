@@ -43,7 +43,7 @@ class SentinelConnection:
         self._writer.write(channel.encode(message))
 
     async def messages(self) -> AsyncIterator[tuple[channel.ToDaemon, bool]]:
-        """Yield each message and whether it is the newest received, until the connection closes. Raises BadLine."""
+        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF. Raises BadLine."""
         lines = channel.LineDecoder()
         while data := await self._reader.read(1 << 16):
             arrived = lines.feed(data)

@@ -195,10 +195,7 @@ class Daemon:
         await connection.close()
 
     async def _start_member_and_run_light_witness(self) -> None:
-        """Start the etcd member, then keep the light witness up to date.
-
-        A light witness is read before the member starts, because it can forbid that start.
-        """
+        """Start the etcd member unless the light witness forbids that, then run the light witness task."""
         if self.context.prevents_quorum:
             log.info("database member", detail="--prevent-quorum: the member waits until other nodes have a majority")
         elif not await self._light.forbids_start():

@@ -94,7 +94,6 @@ class Shutdown:
         self._run_loop.exit(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
 
     async def _wait_until_vote_removed(self) -> None:
-        """Wait until this node's vote is removed, if the other nodes could not continue otherwise."""
         context, view = self._context, self._context.view
         try:
             async with asyncio.timeout(VOTE_REMOVAL_TIMEOUT_S):
@@ -146,7 +145,6 @@ class Shutdown:
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     def _can_still_move(self) -> bool:
-        """Return True if another node can still take a group of this node."""
         view, node = self._context.view, self._context.node
         for group, known in view.assignments.items():
             spec = view.groups.get(group)

@@ -43,7 +43,7 @@ from quorate.schema.support import (
 )
 
 PART_BYTES: Final = 1 << 21
-"""The uncompressed size of a part. A node's response is limited to 1 MiB, and logs compress tenfold."""
+"""The uncompressed size of a log chunk. A node's response is limited to 1 MiB, and logs compress tenfold."""
 PROGRAM_TIMEOUT_S: Final = 5.0
 MAX_OUTPUT_BYTES: Final = 32 << 20
 PROGRAMS: Final = {
@@ -64,7 +64,7 @@ FILES: Final = {
 JOURNAL: Final = "journal.log"
 """The sentinel's log in the systemd journal. Machines without systemd do not have it."""
 JOURNAL_ENTRIES: Final = 5000
-"""The maximum number of journal entries in a part."""
+"""The maximum number of journal entries in a log chunk."""
 MAX_LINES: Final = 1000
 MAX_LINE_LENGTH: Final = 500
 """The limits of a resource's log, so that a node's response fits into 1 MiB."""
@@ -88,7 +88,7 @@ class SupportData:
         return MachineDescription(node=node, time_s=time_s, facts=diagnostics, logs=logs)
 
     async def read_log(self, request: LogRequest) -> LogPart:
-        """Return the part of a log that ends at a certain byte. Raises Refused if there is no such log."""
+        """Return the chunk of a log that ends at offset `request.end`. Raises Refused if there is no such log."""
         return await self._worker.run(self._reader().read_log, request)
 
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
@@ -106,7 +106,7 @@ class SupportData:
 
 
 class _Reader(LocalValue):
-    """Does the blocking work, in a thread or in the worker process."""
+    """Reads logs and diagnostics with blocking I/O, so it runs in a thread or in the worker process."""
 
     _paths: FilePaths
     _holders: tuple[SecretHolder, ...]
@@ -206,7 +206,7 @@ def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogL
 
 
 def _own_journal(end_us: int, maximum: int) -> list[tuple[int, str]]:
-    """Return the newest entries of this node's unit from before a time, as lines that begin with their times."""
+    """Return the `quorate` unit's last journal entries before `end_us`, as (microseconds, timestamped line)."""
     found = list[tuple[int, str]]()
     for at_us, text in _journal("quorate", maximum, f"--until=@{(end_us - 1) / 1_000_000:.6f}"):
         stamp = datetime.fromtimestamp(at_us / 1_000_000, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

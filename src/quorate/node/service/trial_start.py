@@ -22,7 +22,7 @@ PROGRAMS: Final = ("quorate.node.service.service", "quorate.resource_host.runner
 
 
 def main() -> int:
-    """Return 0 if this release can run the node."""
+    """Check before an upgrade that this release can load its code and the node's files. Return 0 if so."""
     for name in PROGRAMS:
         importlib.import_module(name)
     try:

@@ -38,7 +38,7 @@ REPLACEMENT_TIMEOUT_S: Final = 60.0
 
 
 class UpgradeRefused(Exception):
-    """This node must keep its release. The message says why."""
+    """The upgrade cannot proceed, so this node stays on its current release. The message says why."""
 
 
 def installed_python(running: Path) -> str:
@@ -59,7 +59,7 @@ class UpgradeTask:
     """Executes the requests to upgrade this node."""
 
     def __init__(self, context: NodeContext, api: Context, api_listens: asyncio.Event) -> None:
-        """Set up the task. `api` is the context in which it runs commands."""
+        """`api` is the request context with which the upgrade command is executed."""
         self._api_listens = api_listens
         self._replaced_for = ""
         self._context = context
@@ -68,7 +68,7 @@ class UpgradeTask:
         self._response: asyncio.Future[StateCopied] | None = None
 
     def on_reexec(self, request: str) -> None:
-        """Record that the sentinel has re-executed itself for this request."""
+        """Record that the sentinel has re-executed itself for the upgrade with the ID `request`."""
         self._replaced_for = request
         if software_of(self._context.view, self._context.node).upgrade == request:  # only the daemon has restarted
             self._report_replacement()
@@ -86,7 +86,7 @@ class UpgradeTask:
             self._response.set_result(response)
 
     async def run(self) -> None:
-        """Execute each request when it is this node's turn. Never returns."""
+        """Upgrade this node whenever it is next in a rolling upgrade. Never returns."""
         context = self._context
         await self._api_listens.wait()  # an upgrade is complete only when the new release serves the API
         while True:
@@ -102,7 +102,6 @@ class UpgradeTask:
                 await self._request(installed)
 
     async def _request(self, installed: str) -> None:
-        """Request the upgrade of this node, as `quorate node upgrade` does."""
         # Import the command code lazily, in a thread, so that the daemon starts fast.
         await in_thread(importlib.import_module, "quorate.control.nodes.upgrade_node")
         from quorate.control.execution import executor
@@ -133,7 +132,7 @@ class UpgradeTask:
         membership.software = replace(membership.software, upgrade=request, upgrade_problem=problem)
 
     async def _try_programs(self, python: str) -> None:
-        """Have the new release import its code and read this node's files. Raises UpgradeRefused."""
+        """Dry-run the new release: it must import its code and read this node's files. Raises UpgradeRefused."""
         output = await _run(python, START_TIMEOUT_S, "quorate.node.service.trial_start")
         try:
             offered = decode(output.splitlines()[-1], Software, "software")
@@ -143,7 +142,7 @@ class UpgradeTask:
             raise UpgradeRefused(why)
 
     async def _try_state(self, python: str) -> None:
-        """Have the new release resume from a copy of the sentinel's state. Raises UpgradeRefused."""
+        """Dry-run the new release: it must resume from the sentinel's saved state. Raises UpgradeRefused."""
         response = await self._call_sentinel(CopyState())
         if response.problem:
             raise UpgradeRefused(response.problem)
@@ -152,7 +151,6 @@ class UpgradeTask:
     async def _call_sentinel(
         self, message: CopyState | ReplaceProgram, timeout_s: float = RESPONSE_TIMEOUT_S
     ) -> StateCopied:
-        """Send a message to the sentinel, and return its response. Raises UpgradeRefused."""
         self._response = asyncio.get_running_loop().create_future()
         self._context.send_to_sentinel(message)
         try:
@@ -163,7 +161,7 @@ class UpgradeTask:
 
 
 def _trial() -> tuple[str, str]:
-    """Return the module and argument for the dry run of the state. This imports the sentinel's code."""
+    """Return the module and option that dry-run the sentinel's resume. Slow: it imports the sentinel's code."""
     from quorate.node.sentinel.next_program import MODULE, TRY_OPTION
 
     return MODULE, TRY_OPTION

@@ -58,7 +58,6 @@ class Watcher:
                 await asyncio.sleep(READ_RETRY_S)
 
     async def _read_and_watch(self) -> None:
-        """Read the whole store, then apply every change until the watch ends. Raises StoreError."""
         store, sent_at = self._context.store, boot_time_s()
         snapshot = await store.read(prefixes=keys.CACHED, timeout_s=self._timeout_s)
         self._timeout_s = READ_TIMEOUT_S
@@ -99,9 +98,10 @@ class Watcher:
             listener(batch)
 
     async def initialize_store(self) -> None:
-        """Write what `quorate cluster create` chose to an empty store. Raises StoreError.
+        """Write the initial configuration from `quorate cluster create` to an empty etcd. Raises StoreError.
 
-        If this cluster's store had content before, the empty one is foreign or was wiped. Then only log a warning.
+        If this cluster has had data before, the empty etcd was wiped or belongs to another cluster. Then only log a
+        warning.
         """
         file_paths, saved = self._context.file_paths, self._context.saved_cluster
         if file_paths.cluster_formed.exists():

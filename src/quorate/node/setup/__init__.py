@@ -1,1 +1,1 @@
-"""Make this machine a node: create a cluster, join one, or force quorum."""
+"""Set up this machine as a node: create a cluster, join one, or force quorum."""

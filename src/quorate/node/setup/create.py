@@ -42,21 +42,18 @@ from quorate.node.setup.install import NodeInstallation, address_problems, insta
 from quorate.node.setup.progress import ProgressCallback, ProgressReporter
 
 ADMINISTRATOR: Final = "administrator"
-"""The name of the first user, who creates the cluster."""
+"""The user name of the administrator who creates the cluster."""
 
 FABRIC_SPACE: Final = ipaddress.IPv4Network("100.64.0.0/10")
-"""The range from which fabric addresses are chosen by default: the shared address space (RFC 6598).
-
-Networks of a site do not use it.
-"""
+"""The default range for the IP addresses of the nodes' etcd members: RFC 6598 space, which LANs do not use."""
 AUTHOR: Final = "cluster create"
 
 VIRTUAL_LEASE_S: Final = 5
-"""The lease that is recommended on virtual machines, in seconds. It outlasts most snapshots and live migrations."""
+"""The lease duration recommended on virtual machines. It outlasts most VM snapshots and live migrations."""
 
 
 class SetupOptions(LocalValue):
-    """The options of `cluster create`, as the user gave them. Addresses include their prefix length."""
+    """The unvalidated options of `cluster create`. Addresses include their prefix length."""
 
     name: str
     node_name: str
@@ -74,9 +71,9 @@ class SetupOptions(LocalValue):
 def create_cluster(
     file_paths: FilePaths, options: SetupOptions, report: ProgressCallback = lambda _: None
 ) -> tuple[SavedCluster, tuple[Problem, ...]]:
-    """Make this machine the first node of a new cluster. Return the cluster's records, and warnings.
+    """Set up this machine as the first node of a new cluster. Return the initial records and any warnings.
 
-    `report` receives the progress. Raises Refused with all problems, and then leaves no files on the machine.
+    `report` is the progress callback. Raises Refused with all problems, leaving no files on the machine.
     """
     progress = ProgressReporter(report)
     progress.start("check the machine", options.node_name)
@@ -132,10 +129,7 @@ def _first_user() -> UserCertificate:
 def _save_administrator(
     ca: str, administrator: pki.CertificateAndKey, cluster: str, node: NodeSpec
 ) -> tuple[Problem, ...]:
-    """Save a client context with which the cluster's creator can also administer it from other machines.
-
-    Root on a node needs none.
-    """
+    """Save a client context for remote administration. Root on a node does not need one."""
     profile = ClientContext(
         cluster=cluster,
         servers=(node.public_key,),
@@ -156,7 +150,7 @@ def _host(address: str) -> str:
 
 
 def option_problems(options: SetupOptions, nodes: Iterable[str]) -> list[Problem]:
-    """Return the problems of the options and node names that do not depend on the machine."""
+    """Validate the cluster name, node names and IP options, without checking the machine. Return all problems."""
     problems = name_problems(options.name, "name")
     problems += [one for node in nodes for one in name_problems(node, f"node.{node}", host=True)]
     problems += check_value(ADDRESS, options.address, "address") if options.address else []
@@ -164,7 +158,7 @@ def option_problems(options: SetupOptions, nodes: Iterable[str]) -> list[Problem
 
 
 def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int]) -> SavedCluster:
-    """Return the records of the cluster and its first node. Raises Refused with all problems of the user's options."""
+    """Build the initial records of the cluster and its first node. Raises Refused if the options are invalid."""
     problems = name_problems(options.name, "name") + name_problems(options.node_name, "node_name", host=True)
     if options.profile not in PROFILES:
         problems.append(unknown_name("profile", options.profile, PROFILES, "profile"))
@@ -206,10 +200,6 @@ Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 def _interfaces(
     networks: Mapping[str, str], client_networks: Mapping[str, str]
 ) -> tuple[dict[str, Interface], list[Problem]]:
-    """Return the address on each network by its name, and all problems.
-
-    All networks need different names and subnets.
-    """
     names = [*networks, *client_networks]
     problems = [
         name_taken("network", name, f"network.{name}" if number < len(networks) else f"client_network.{name}")
@@ -276,10 +266,9 @@ def _fabric_prefix(
 
 
 def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
-    """Return the records of a core group with this address, by store key. Raises Refused.
+    """Build the store records, by key, of the built-in group that holds the cluster's virtual IP `address`.
 
-    The store does not exist yet. So the records are kept in replica.json, and the daemon writes them when it first
-    forms the cluster.
+    etcd is not running yet, so they are saved in replica.json until the daemon first forms the cluster. Raises Refused.
     """
     if problems := check_value(ADDRESS, address, "address"):
         raise Refused(problems)

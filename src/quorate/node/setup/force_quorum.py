@@ -66,9 +66,7 @@ from quorate.runtime.threads import in_thread
 RECORD_TIMEOUT_S: Final = 10.0
 LEADER_TIMEOUT_S: Final = 30.0
 LISTED_TIMEOUT_S: Final = 5.0
-"""How long to wait for the node's own member to list all recorded voters.
-
-This can time out, because a voter may have been removed from etcd without a change of its record."""
+"""How long to wait for the local etcd member to list all recorded voters. A record may name a removed voter."""
 REMOVAL_TIMEOUT_S: Final = 60.0
 """The timeout for removing all lost voters. etcd removes a member only after all voters have been connected for 5 s."""
 STOP_TIMEOUT_S: Final = 5.0
@@ -77,16 +75,13 @@ POLL_INTERVAL_S: Final = 0.2
 ProgressCallback = Callable[[str], None]
 
 
-# ---------------------------------------------------------------- execution
-
-
 async def force_quorum(
     file_paths: FilePaths, plan: ForceQuorumPlan, *, author: str, at: str, report: ProgressCallback
 ) -> int:
-    """Force quorum as planned, and return the store's last revision. Raises Refused.
+    """Force quorum according to `plan`, and return the store's last revision. Raises Refused.
 
-    No process is left running. An interrupted command can be repeated: nothing changes until the lost voters are
-    removed, and each removal is final.
+    No process is left running. It is safe to retry after an interruption: nothing changes until the lost voters are
+    removed from etcd, and each removal is final.
     """
     settings = load(file_paths.settings)
     export_proxy(Proxy(settings.proxy, settings.no_proxy))
@@ -114,7 +109,7 @@ async def force_quorum(
 
 
 def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterView) -> None:
-    """Make the next daemon use only this node's member. A lost voter could respond with the replaced store."""
+    """Make the daemon connect only to the local etcd member on its next start: a lost voter could serve stale data."""
     data_dir = file_paths.store / member_name(plan.own.node)
     for stale_file in (
         blocked_member_file(data_dir),
@@ -132,7 +127,7 @@ def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterVi
 
 
 async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
-    """Name this node in the light witness's record unconditionally, which blocks a lost node that starts alone."""
+    """Claim the light witness unconditionally for this node, so that a lost node cannot start alone."""
     spec = plan.saved_cluster.quorum
     kind = light_kind(spec)
     assert kind is not None
@@ -158,7 +153,6 @@ async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, re
 
 @contextlib.asynccontextmanager
 async def _own_addresses(plan: ForceQuorumPlan, *, managed: bool) -> AsyncIterator[None]:
-    """Add this node's and the temporary members' fabric addresses to this machine while the context is open."""
     if not managed:
         yield
         return
@@ -180,7 +174,7 @@ class _MemberProcesses(MutableState):
     logs: list[Path] = []
 
     async def start(self, settings: MemberSettings, etcd: str, directory: Path) -> None:
-        """Start a member, with its log in `directory`."""
+        """Start an etcd member process, with its log file in `directory`."""
         binary = etcd_binary(etcd)
         version = await in_thread(version_of, binary)
         with await in_thread((directory / f"{settings.name}.log").open, "wb") as log:
@@ -188,11 +182,11 @@ class _MemberProcesses(MutableState):
             self.processes.append(await start_owned(argv(settings, binary, version), etcd_environment(), output=log))
 
     async def aclose(self) -> None:
-        """Stop all members."""
+        """Stop all etcd processes that were started."""
         await asyncio.gather(*(stop_owned(process, STOP_TIMEOUT_S) for process in self.processes))
 
     def ended(self) -> tuple[str, str] | None:
-        """Return the name and last log line of a member that has exited early, or None if all are running."""
+        """Return the name and last log line of an etcd process that has exited, or None if all are running."""
         for process, log in zip(self.processes, self.logs, strict=True):
             if process.returncode is not None:
                 lines = log.read_text(errors="replace").strip().splitlines() or ["no output"]
@@ -204,7 +198,6 @@ class _MemberProcesses(MutableState):
 async def _run_members(
     file_paths: FilePaths, plan: ForceQuorumPlan, directory: Path, etcd: str
 ) -> AsyncIterator[_MemberProcesses]:
-    """Run this node's member and the temporary members while the context is open."""
     timings = PROFILES[plan.saved_cluster.cluster.profile]
     peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
     tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, directory / "pki")
@@ -227,7 +220,7 @@ async def _run_members(
 async def _run_new_member(
     file_paths: FilePaths, plan: ForceQuorumPlan, directory: Path, etcd: str
 ) -> AsyncIterator[_MemberProcesses]:
-    """Run a new etcd cluster of one member on a copy of the seed. After success, it replaces this node's member."""
+    """Run a new one-member etcd cluster on a copy of `plan.seed`. On success, it replaces the local member's data."""
     assert plan.seed is not None
     own, data_dir = plan.own, file_paths.store / member_name(plan.own.node)
     draft = data_dir.with_name(f"{data_dir.name}.forcing")
@@ -263,7 +256,6 @@ def _install(draft: Path, data_dir: Path) -> None:
 
 
 async def _listed_members(file_paths: FilePaths, plan: ForceQuorumPlan) -> PeerList:
-    """Return the member list of this node's etcd member. Raises Refused if it lists none."""
     voters = [spec.peer_url for spec in (plan.own, *plan.lost) if spec.votes]
     found = await fetch_members(file_paths, plan.own, voters, LISTED_TIMEOUT_S)
     found = found or await fetch_members(file_paths, plan.own, [plan.own.peer_url], LEADER_TIMEOUT_S)
@@ -286,7 +278,7 @@ async def _wait_for_leader(etcd_client: EtcdClient, running: _MemberProcesses) -
 
 
 async def _remove_others(etcd_client: EtcdClient, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
-    """Remove all other members from etcd, the temporary ones last, because the majority needs them."""
+    """Remove all other etcd members. The temporary ones go last, because they are needed for the majority."""
     temporary_urls = {spec.peer_url for spec in plan.replaced_nodes}
 
     def rank(member: Member) -> bool:
@@ -310,10 +302,10 @@ async def _remove_others(etcd_client: EtcdClient, plan: ForceQuorumPlan, report:
 
 
 async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, author: str, at: str) -> ClusterView:
-    """Write the result of the forced quorum to the store, and return the store's new content.
+    """Record the forced quorum in the store, and return the store's new content.
 
-    The lost nodes are recorded as down; the proof is the administrator's confirmation. The new epoch is higher than any
-    that the other nodes can have seen.
+    The lost nodes are marked down on the administrator's confirmation. The new coordinator epoch is higher than any
+    that they can have seen.
     """
     at_s = datetime.fromisoformat(at).timestamp()
     etcd = EtcdStore(etcd_client, generation=plan.identity.store_generation)

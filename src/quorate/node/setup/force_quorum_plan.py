@@ -33,23 +33,17 @@ class ForceQuorumPlan(LocalValue):
     quorum_lost: bool
     """True if the quorum resource has a vote and is declared lost."""
     light: bool = False
-    """True if there is a light witness that is not lost.
-
-    The record of the light witness must name this node before anything else is done.
-    """
+    """True if the cluster has a light witness that is not declared lost. This node must claim it first."""
     light_lost: bool = False
     """True if there is a light witness that is declared lost, so that its record cannot be written."""
     seed: Path | None = None
-    """The data directory from which a new member is created. None if this node's own member can be elected."""
+    """The data directory from which to create a new etcd member. None if the existing member can be elected."""
     data_at_s: float = 0.0
-    """When this data last changed, as Unix time."""
+    """The Unix time of the last change to this node's etcd data."""
 
     @property
     def replaced_nodes(self) -> tuple[NodeSpec, ...]:
-        """The lost nodes that get temporary members.
-
-        Together with the temporary members, this node's member has a majority.
-        """
+        """The lost nodes that temporary etcd members impersonate, so that the local member can reach a majority."""
         voters = 1 + len(self.lost) + int(self.quorum_lost)
         return self.lost[: majority_of(voters) - 1]
 
@@ -108,7 +102,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorum
 
 
 def _seed(data: Path, own: NodeSpec) -> Path | None:
-    """Return the newest complete data of a node that has given up its vote, or whose log is incomplete."""
+    """Return the newest complete etcd data of a node that has given up its vote, or whose WAL is incomplete."""
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
     directories = [*archived_directories(data), *(() if never_voted_file(data).exists() else (data,))]

@@ -36,10 +36,10 @@ PORTS: Final = {
 
 
 FILES_BEFORE_IDENTITY: Final = ("pki", "replica.json")
-"""The files and directories that are moved into place before the identity file."""
+"""The staged files and directories that are moved into the state directory before the node's identity file."""
 
 MOVING_MARKER: Final = "moving"
-"""A marker in the staging directory. If it exists, files beside that directory may be from an interrupted attempt."""
+"""A marker file in the staging directory: the state directory may contain files of an interrupted install."""
 
 
 class NodeInstallation(LocalValue):
@@ -52,9 +52,9 @@ class NodeInstallation(LocalValue):
 
 
 def machine_problems(file_paths: FilePaths) -> list[Problem]:
-    """Return why this machine cannot become a node.
+    """Return the problems that prevent this machine from becoming a node, or an empty list.
 
-    It may be a node already, its state directory may not be empty, or its etcd may be able to lose data.
+    It must not be a node already, its state directory must be empty, and its etcd must not be prone to data loss.
     """
     try:
         identity = load_identity(file_paths)
@@ -136,11 +136,10 @@ def resolve_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict
 
 
 def install_node(file_paths: FilePaths, installation: NodeInstallation) -> None:
-    """Make this machine a node by writing all its files. Raises Refused if they cannot be written.
+    """Install all files that make this machine a node. Raises Refused if they cannot be written.
 
     The state directory may be a mount point, so the files are staged inside it and moved one by one. The identity file
-    moves last, because it makes the machine a node. The staging directory shows which files an interrupted attempt has
-    left.
+    is moved last, which commits the installation.
     """
     staging = staging_directory(file_paths)
     try:
@@ -163,7 +162,6 @@ def install_node(file_paths: FilePaths, installation: NodeInstallation) -> None:
 
 
 def _move_identity(staged: Path, file_paths: FilePaths) -> None:
-    """Move the identity file into place, and undo that if the fsync fails."""
     try:
         staged.rename(file_paths.identity)
         fsync_directory(file_paths.state)
@@ -179,7 +177,7 @@ def staging_directory(file_paths: FilePaths) -> Path:
 
 
 def leftovers(file_paths: FilePaths) -> tuple[Path, ...]:
-    """Return the files that an interrupted attempt left. Return an empty tuple if this machine is a node."""
+    """Return the files left behind by an interrupted installation. The result is empty if this machine is a node."""
     staging = staging_directory(file_paths)
     if file_paths.identity.exists() or not staging.exists():
         return ()
@@ -208,7 +206,7 @@ def _stage(staging: Path, installation: NodeInstallation) -> None:
 
 @contextlib.contextmanager
 def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterator[None]:
-    """Write node.toml if there is none. Remove it again if the following steps fail."""
+    """Create node.toml if it is missing, and remove it again if the `with` block raises."""
     if file_paths.settings.exists():
         yield
         return

@@ -31,7 +31,7 @@ from quorate.wire.join_token import BadToken, JoinToken, decode_token
 
 
 class JoinOptions(LocalValue):
-    """The options of `node join`, as the user gave them. Addresses include their prefix length."""
+    """The unvalidated options of `node join`. Addresses include their prefix length."""
 
     token: str
     node_name: str
@@ -50,7 +50,7 @@ It raises Refused if the cluster rejects the request. After any other error, the
 
 
 def join_cluster(file_paths: FilePaths, options: JoinOptions, enroll: Enroll) -> EnrolmentResponse:
-    """Make this machine a node of an existing cluster. Raises Refused with all problems, and the errors of `enroll`."""
+    """Join this machine to an existing cluster. Raises Refused with all problems; errors of `enroll` propagate."""
     ports, port_problems = resolve_ports(file_paths, options.ports)
     problems = machine_problems(file_paths) + port_problems + name_problems(options.node_name, "node_name", host=True)
     problems += _address_syntax_problems(options.networks)
@@ -119,7 +119,7 @@ def read_token(token_text: str, problems: list[Problem]) -> JoinToken | None:
 
 
 def load_or_create_key(directory: Path) -> bytes:
-    """Return the key of an earlier join attempt whose response was lost, or else generate and save a new one."""
+    """Return the private key saved by an unanswered join attempt, or else generate and save a new one."""
     path = directory / key_names.NODE_KEY
     with contextlib.suppress(OSError):
         kept = path.read_bytes()

@@ -47,7 +47,7 @@ def join_as_witness(
     *,
     check: bool = True,
 ) -> WitnessRecord:
-    """Make this machine a witness host of a cluster. Raises Refused with all problems, and the errors of `enroll`."""
+    """Join a cluster as a witness host. Raises Refused with all problems; errors of `enroll` propagate."""
     problems = name_problems(name, "name", host=True) + (_address_problems(address) if check else [])
     peer_port = port if port is not None else _free_port(file_paths)
     problems += _port_problems(file_paths, peer_port)
@@ -79,10 +79,7 @@ def join_as_witness(
 
 
 def _response_problems(response: WitnessResponse) -> list[Problem]:
-    """Return a problem if the join response is not valid for any cluster.
-
-    The cluster's ID becomes a directory name on this machine, and its name is printed and logged.
-    """
+    """Validate the join response: the cluster ID becomes a directory name, and the cluster name is logged."""
     good = _CLUSTER_ID.fullmatch(response.cluster_id) and response.profile in PROFILES
     if good and not name_problems(response.cluster_name, "cluster_name"):
         return []
@@ -116,12 +113,11 @@ def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessRe
         nodes=response.nodes,
         key_progress=response.key_progress,
     )
-    directory.write_record(record)  # last, because only a directory with a record counts
+    directory.write_record(record)  # last, because a directory without a record is ignored
     return record
 
 
 def _address_problems(address: str) -> list[Problem]:
-    """Return a problem if this machine does not have the address, or if the text is not an address."""
     try:
         family = socket.AF_INET6 if ipaddress.ip_address(address).version == 6 else socket.AF_INET
     except ValueError:

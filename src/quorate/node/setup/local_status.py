@@ -21,7 +21,7 @@ from quorate.node.hardening import is_locked
 
 
 class MachineState(enum.IntEnum):
-    """The state of a machine. The numbers are the same as in Windows Server Failover Clustering (WSFC)."""
+    """Whether a machine is installed, configured and running as a node. The numbers match Windows clustering."""
 
     NOT_INSTALLED = 0
     NOT_CONFIGURED = 1
@@ -49,7 +49,7 @@ class LocalState(Value, frozen=True, kw_only=True):
     archived_states: tuple[str, ...] = ()
     """The state directories archived from this machine's earlier memberships."""
     problems: tuple[Problem, ...] = ()
-    """Problems with corrupt or missing files, and the blocked units of a previous cluster."""
+    """Problems with corrupt or missing files, and warnings about systemd units that a previous cluster blocked."""
 
 
 def local_state(file_paths: FilePaths) -> LocalState:
@@ -84,13 +84,12 @@ def local_state(file_paths: FilePaths) -> LocalState:
 
 
 def blocked_unit_warnings(file_paths: FilePaths) -> list[Problem]:
-    """Return a warning for each systemd unit of a previous cluster that stays blocked on this machine."""
+    """Return a warning for each systemd unit that a previous cluster still blocks from starting on this machine."""
     blocked = blocked_units() if file_paths.owns_machine else {}
     return [warning("unit_stays_blocked", where="machine", unit=unit, file=str(path)) for unit, path in blocked.items()]
 
 
 def _missing(file_paths: FilePaths) -> Problem | None:
-    """Return a problem if etcd is missing. A node needs etcd, and etcd is not a part of Quorate."""
     try:
         return missing_etcd(load(file_paths.settings).etcd)
     except Refused:

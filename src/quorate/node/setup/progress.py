@@ -11,13 +11,13 @@ Phase = Literal["check the machine", "create the keys", "write the files"]
 
 
 class SetupProgress(Value, frozen=True, kw_only=True):
-    """One report about the progress of a command that sets up a machine."""
+    """A progress event of a command that sets up a machine."""
 
     phase: Phase
     type: Literal["start", "continue", "end"]
     """Whether the phase starts, continues or ends."""
     severity: Literal["info", "error"]
-    """*error* if the phase has found something that prevents the command."""
+    """*error* if the phase has failed."""
     percent: int
     """How much of the whole command is done."""
     object: str
@@ -28,7 +28,7 @@ ProgressCallback = Callable[[SetupProgress], None]
 
 
 class ProgressReporter:
-    """Reports the phases of one command, one after the other."""
+    """Sends a progress event to a callback as each phase of a setup command starts, advances and ends."""
 
     def __init__(self, report: ProgressCallback) -> None:
         self._report = report
@@ -37,22 +37,22 @@ class ProgressReporter:
         self._percent = 0
 
     def start(self, phase: Phase, about: str) -> None:
-        """Report that a phase starts to work on the object `about`."""
+        """Report the start of a setup phase. `about` names the node, network or cluster that it works on."""
         self._phase, self._object = phase, about
         self._send("start", about)
 
     def advance(self, about: str, percent: int) -> None:
-        """Report that the phase has moved on to another object."""
+        """Report that the current setup phase now works on the node or network named `about`."""
         self._percent = percent
         self._send("continue", about)
 
     def end(self, percent: int) -> None:
-        """Report that the phase has ended without problems."""
+        """Report that the current setup phase has succeeded."""
         self._percent = percent
         self._send("end", self._object)
 
     def fail(self) -> None:
-        """Report that the phase has found something that prevents the command."""
+        """Report that the current setup phase has failed."""
         self._send("end", self._object, "error")
 
     def _send(

@@ -33,9 +33,9 @@ from quorate.runtime.threads import in_thread
 
 TICK_S: Final = 2.0
 IDLE_INTERVAL_S: Final = 30.0
-"""Seconds between reads of the problems while the store does not change. Some problems arise with time alone."""
+"""Seconds between problem scans while the store is unchanged. Some problems arise just as time passes."""
 MAX_DUTY_CYCLE: Final = 0.02
-"""The fraction of its time that this task may spend reading problems. No pause is longer than `IDLE_INTERVAL_S`."""
+"""The maximum fraction of time spent scanning for problems. No pause is longer than `IDLE_INTERVAL_S`."""
 CACHE_DELAY_S: Final = 0.3
 """Seconds until the cache has a newly written alert."""
 
@@ -43,7 +43,7 @@ _Message = tuple[Alert, AlertReceiver, Phase]
 
 
 class _Result(LocalValue):
-    """The delivery result of a message. `problem` says why it failed, or is empty."""
+    """`problem` is the reason why the delivery failed, or empty on success."""
 
     alert: str
     receiver: str
@@ -53,7 +53,7 @@ class _Result(LocalValue):
 
 
 class AlertTask:
-    """Turns the cluster's problems and incidents into messages.
+    """Raises alerts for the cluster's problems and incidents, and sends them to the alert receivers.
 
     `read_problems` returns the cluster's current problems, and may raise any Exception.
     """
@@ -73,11 +73,12 @@ class AlertTask:
         self._seen_revision = 0
         self._next_check_s = self._quiet_until_s = 0.0
         self._busy = set[str]()
-        """The names of the receivers that are getting messages now."""
+        """The names of the alert receivers with a delivery in progress."""
         self._results = list[_Result]()
-        """The results of messages that are not recorded yet."""
+        """The delivery results that are not written to the store yet."""
         self._recorded_revision = 0
-        """The revision with the newest results. Until the cache has it, sent messages still seem due."""
+        """The store revision of the last recorded delivery. Until the cache reaches it, sent messages still seem
+        due."""
         self.cannot_record = False
         """True after detecting or writing alerts has failed, until the next successful attempt."""
 
@@ -134,7 +135,7 @@ class AlertTask:
         return bool(found)
 
     def send_due(self, deliveries: asyncio.TaskGroup) -> None:
-        """Start sending all due messages, with one task for each receiver that is not busy."""
+        """Start sending all due alert messages, with one task per receiver that has no delivery in progress."""
         if self._view.position.revision < self._recorded_revision:
             return
         waiting = self._busy | {result.receiver for result in self._results}
@@ -146,7 +147,6 @@ class AlertTask:
             deliveries.create_task(self._send_all(name, due[name]))
 
     async def _send_all(self, name: str, messages: list[_Message]) -> None:
-        """Send messages to one receiver, the oldest first, until one of them fails."""
         try:
             for alert, receiver, phase in messages:
                 if not self._context.leads():
@@ -160,7 +160,7 @@ class AlertTask:
             self._busy.remove(name)
 
     async def record_results(self) -> None:
-        """Record which receivers were notified, and which were not. Raises StoreError."""
+        """Write the pending delivery results to their alerts' records in the store. Raises StoreError."""
         for own in dict.fromkeys(result.alert for result in self._results):
             results = [result for result in self._results if result.alert == own]
             if (known := self._view.alerts.get(own)) is not None:
@@ -188,7 +188,7 @@ class AlertTask:
 
 
 async def deliver(sender: AlertSender, secret_keys: SecretKeys, receiver: AlertReceiver, message: AlertMessage) -> str:
-    """Send one message. Log and return why that failed, or return ""."""
+    """Send an alert message to a receiver. Return "" on success; otherwise log and return the error text."""
     try:
         secrets = await in_thread(decrypt_secrets, receiver, secret_keys) if receiver.secrets else {}
         why = await sender.send(receiver, secrets, message)

@@ -25,11 +25,10 @@ from quorate.ports.store import StoreError
 CHECK_INTERVAL_S: Final = 5.0
 READ_TIMEOUT_S: Final = 15.0
 BATCH_SIZE: Final = 200
-"""How many groups are recorded in one transaction."""
 
 
 class AvailabilityTask:
-    """Tracks the interruptions of all groups, and records them while this node is the coordinator."""
+    """Tracks the outages of all groups, and writes them to the store while this node is the coordinator."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context, self._view = context, context.view
@@ -40,11 +39,11 @@ class AvailabilityTask:
         self._last = LastCoordinator(at_s=0.0)
 
     def on_change(self, changed: Collection[str] | None) -> None:
-        """Process a change of the cache. `changed` is None if everything may have changed."""
+        """Update the tracked group outages after a cache update. `changed` is None if any key may have changed."""
         self.recorder.update(self._view, changed, self._context.wall_time_s())
 
     async def run(self) -> None:
-        """Record interruptions every few seconds."""
+        """Write the tracked group outages to the store every few seconds."""
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
             await self._context.defer_to_leases()
@@ -55,7 +54,7 @@ class AvailabilityTask:
                 log.info("availability", detail=f"interruptions of groups are not recorded yet: {problem}")
 
     async def write(self) -> None:
-        """Record what has changed, if this node is the coordinator. Raises StoreError."""
+        """Write the changed availability records of groups, if this node is the coordinator. Raises StoreError."""
         coordinator, wall_s = self._view.authority.coordinator, self._context.wall_time_s()
         if coordinator is None or self._view.cluster is None or not self._context.leads():
             self._known_of_epoch = 0
@@ -81,7 +80,6 @@ class AvailabilityTask:
         self._known = {group: record for group, record in (self._known | made).items() if record is not None}
 
     async def _read(self, wall_s: float) -> None:
-        """Read all records, and determine how long the cluster had no coordinator."""
         snapshot = await self._context.store.read(
             keys=(keys.LAST_COORDINATOR,), prefixes=(keys.AVAILABILITY,), timeout_s=READ_TIMEOUT_S
         )

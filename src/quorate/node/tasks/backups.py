@@ -117,5 +117,4 @@ class BackupTask:
 
 
 def _write(directory: Path, archive: BackupArchive) -> Path:
-    """Write the backup file atomically. Raises Refused."""
     return write_backup(directory / scheduled_name(archive.manifest), archive.manifest, archive.archive)

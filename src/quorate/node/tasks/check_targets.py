@@ -1,4 +1,4 @@
-"""Probe the targets of a check on this node. A target that hangs or cannot be probed has failed."""
+"""Probe the targets of a node health check. A target that hangs or cannot be probed counts as failed."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MAX_CHARACTERS: Final = 300
 
 
 class CheckTargets:
-    """Probes the targets of one check."""
+    """Probes the targets of one node health check, such as URLs, TCP ports or commands."""
 
     def __init__(self, spec: CheckSpec) -> None:
         self._spec = spec

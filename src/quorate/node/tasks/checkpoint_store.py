@@ -60,10 +60,7 @@ async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str
 
 
 def owner_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
-    """Return the guards under which this node may save checkpoints of a resource.
-
-    Return None if this node does not own the resource's group.
-    """
+    """Return etcd transaction guards that hold only while `node` owns the resource's group, or None if it does not."""
     spec = view.resources.get(resource)
     assignment = view.assignments.get(spec.record.group) if spec is not None else None
     member = view.authority.up().get(node)
@@ -94,10 +91,10 @@ class CheckpointWriter:
         wanted: CheckpointState,
         content: bytes,
     ) -> Versioned[CheckpointState] | None:
-        """Save `content` as the content of a checkpoint, and return the checkpoint's new record.
+        """Write `content` to the store as a resource's checkpoint, and return the new metadata record.
 
-        Return None if another node changed the record, or if this node does not own the group any more. `wanted`
-        contains the digest, the time and the node for the new record. Raises StoreError.
+        `wanted` supplies its digest, time and node. Return None if another node has changed the record, or if this node
+        no longer owns the group. Raises StoreError.
         """
         guards = owner_guards(self._view, self._node, resource)
         if guards is None:
@@ -133,9 +130,9 @@ class CheckpointWriter:
         problem: str,
         needed_limit_kib: int,
     ) -> Versioned[CheckpointState] | None:
-        """Record why a checkpoint's files are not saved, and which limit would suffice. Raises StoreError.
+        """Record in the store why a checkpoint cannot be saved, and the size limit that it would need.
 
-        The previously saved content is kept.
+        The previously saved content is kept. Raises StoreError.
         """
         before = previous.record if previous is not None else CheckpointState()
         return await self._update_record(

@@ -45,22 +45,17 @@ READ_TIMEOUT_S: Final = 15.0
 """How long this node retries reading a checkpoint from the store before a restore."""
 RETRY_S: Final = 0.2
 BYTES_PER_S: Final = 100_000
-"""The average rate at which one changing file tree may write to the store.
-
-So a large tree that changes often is saved rarely, and its history does not fill the store."""
+"""The average upload rate limit per checkpoint, so that a large, often changing one does not fill etcd's history."""
 
 
 class _WatchedTree(MutableState):
-    """Remembers one file tree of a checkpoint, as this node last saw it."""
-
     disk: DiskExecutor
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     seen: object = None
     token: int = 0
-    """The number of the assignment under which this node restored or saved the file tree.
+    """The number of the group assignment under which this node last restored or saved the files.
 
-    As long as the group has the same assignment, the files on this node are the newest ones.
-    """
+    While the coordinator has not reassigned the group, the local files are the newest."""
     state: Versioned[CheckpointState] | None = None
     not_before_s: float = 0.0
     is_unsaved: bool = False
@@ -96,19 +91,16 @@ class CheckpointTask:
         self._now = now
         self._watched: dict[tuple[str, str], _WatchedTree] = {}
         self._waiting_commands: dict[str, BringOnline] = {}
-        """For each resource whose files are being restored: the newest command to bring it online."""
+        """The newest pending start command of each resource whose files are being restored."""
 
     async def run(self) -> None:
-        """Save the changed file trees of online resources every `CHECK_INTERVAL_S`."""
+        """Save the changed checkpoint files of online resources every `CHECK_INTERVAL_S`."""
         while True:
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             await self.check()
 
     async def check(self) -> None:
-        """Save every changed file tree of the online resources.
-
-        A problem with one file tree does not affect other file trees.
-        """
+        """Save the changed checkpoints of all online resources. An error in one does not affect the others."""
         specs = [spec for spec in self._online() if spec.checkpoints]
         current = {(spec.id, checkpoint.id) for spec in specs for checkpoint in spec.checkpoints}
         for unused in (
@@ -121,10 +113,8 @@ class CheckpointTask:
                 for point in spec.checkpoints:
                     tasks.create_task(self._check_tree(spec, point, urgent=False))
 
-    # ---------------------------------------------------------------- before Online
-
     def needs_restore(self, command: BringOnline) -> bool:
-        """Return True if this command must wait until the checkpoints of its resource are restored."""
+        """Return True if the resource has checkpoints, which must be restored before this start command is sent."""
         return bool(command.spec.checkpoints)
 
     async def bring_online(self, command: BringOnline) -> None:
@@ -181,7 +171,6 @@ class CheckpointTask:
             watched.state = Versioned(stored.state, stored.revision) if stored.revision is not None else None
 
     async def _read(self, own: str, checkpoint: Checkpoint) -> StoredCheckpoint:
-        """Read a checkpoint from the store, retrying for `READ_TIMEOUT_S` if it does not respond."""
         end_s = self._now() + READ_TIMEOUT_S
         while True:
             try:
@@ -191,10 +180,8 @@ class CheckpointTask:
                     raise
                 await asyncio.sleep(RETRY_S)
 
-    # ---------------------------------------------------------------- while online, and just after
-
     async def save_last_changes(self, spec: ResourceSpec) -> None:
-        """Save the last changes of a resource that has just stopped. Give up after `LAST_SAVE_TIMEOUT_S`."""
+        """Save a stopped resource's checkpoints one last time. Give up after `LAST_SAVE_TIMEOUT_S`."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(LAST_SAVE_TIMEOUT_S):
                 for checkpoint in spec.checkpoints:
@@ -260,7 +247,6 @@ class CheckpointTask:
     async def _latest_record(
         self, resource: str, checkpoint: Checkpoint, watched: _WatchedTree
     ) -> Versioned[CheckpointState] | None:
-        """Return a checkpoint's newest known record: the one that this node wrote, or the one in the cache."""
         seen = self._view.checkpoints.get((resource, checkpoint.id))
         if watched.state is None or (seen is not None and seen.revision > watched.state.revision):
             return seen
@@ -283,5 +269,4 @@ class CheckpointTask:
 
 
 def _same_content(known: Versioned[CheckpointState] | None, stored: CheckpointState) -> bool:
-    """Return True if the store still has the content that this node last saw there."""
     return stored.digest == (known.record.digest if known is not None else "")

@@ -1,4 +1,4 @@
-"""Run every check periodically on this node, and report the results (decision 0252)."""
+"""Run the configured node health checks periodically on this node, and report the results (decision 0252)."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ CLEANUP_INTERVAL_S: Final = 60.0
 
 
 class CheckTask:
-    """Owns one task for each check, while this node is up."""
+    """Runs one asyncio task for each configured node health check, while this node is a cluster member."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._wake = Waker((keys.SPEC_CHECK, keys.MEMBER), CLEANUP_INTERVAL_S)
         self._judges: dict[CheckEvaluator, asyncio.Event] = {}
-        """The running checks, each with the event that triggers it early."""
+        """The evaluators of the running checks, each with an event that triggers an early run."""
 
     def on_change(self, batch: WatchBatch | None) -> None:
         """Handle a store change. `batch` is None if everything may have changed."""
@@ -39,7 +39,7 @@ class CheckTask:
                 triggered.set()
 
     async def run(self) -> None:
-        """Start and cancel the task of each check as the checks change. Never returns."""
+        """Start and cancel one asyncio task per node health check as the configuration changes. Never returns."""
         view, node = self._context.view, self._context.node
         running: dict[tuple[str, int, str], asyncio.Task[None]] = {}
         async with asyncio.TaskGroup() as tasks:
@@ -77,7 +77,7 @@ class CheckTask:
             del self._judges[judge]
 
     async def _write(self, name: str, spec: Versioned[CheckSpec] | None, result: CheckReport | None) -> None:
-        """Write or delete a result. If that fails, the result is reported again after the next run of the check."""
+        """Write a check's result, or delete it if None. A failed write is repeated after the check's next run."""
         node, own = self._context.node, name.casefold()
         member, key = self._context.view.authority.members.get(node), keys.status_check(node, own)
         if member is None:

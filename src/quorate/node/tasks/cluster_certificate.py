@@ -29,9 +29,9 @@ SET_BY: Final = "cluster"
 
 
 class ClusterCertificateTask:
-    """Issues the certificate while this node is the coordinator, and installs the current one.
+    """Installs the TLS certificate of the cluster's virtual IP on this node. The coordinator also issues it.
 
-    `use` is called with the cluster's addresses once the files have the current certificate.
+    `use` is called with the cluster's addresses once the certificate files are up to date.
     """
 
     def __init__(self, context: NodeContext, secret_keys: SecretKeys, use: Callable[[tuple[str, ...]], None]) -> None:
@@ -43,7 +43,7 @@ class ClusterCertificateTask:
         self._used_revision = 0
 
     async def run(self) -> None:
-        """Check the certificate after each change that can concern it. Never returns."""
+        """Recheck the TLS certificate of the cluster's virtual IP after each relevant store change. Never returns."""
         while True:
             await self.wake.wait()
             try:
@@ -73,7 +73,6 @@ class ClusterCertificateTask:
         self._use(addresses)
 
     async def _issue(self, coordinator_revision: int) -> None:
-        """Issue a certificate with a new private key, and write it to the store."""
         view, directory = self._context.view, self._context.file_paths.pki
         await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
         from quorate.node.keys.certificate_signer import sign_for_cluster

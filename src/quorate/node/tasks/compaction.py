@@ -47,7 +47,7 @@ class RevisionHistory:
             self._seen.append((now, revision))
 
     def compactable_revision(self, now: float) -> int | None:
-        """Return the revision that the store had reached `keep_s` ago, or None if there is nothing new to compact."""
+        """Return the etcd revision that was current `keep_s` seconds ago, or None if it is already compacted."""
         found = None
         while self._seen and now - self._seen[0][0] >= self._keep_s:
             found = self._seen.popleft()[1]
@@ -67,10 +67,9 @@ def needs_defragmentation(status: Status, *, full: bool = False) -> bool:
 
 
 def corruption_problem(name: str) -> Problem:
-    """Return the problem for a corrupt etcd member.
+    """Build the error for the corrupt etcd member `name`.
 
-    No node can rebuild the quorum resource's member. So an operator must remove the quorum resource's vote, and
-    configure it again.
+    The quorum resource's member gets a different error: no node can rebuild it, so an operator must reconfigure it.
     """
     if name == MEMBER_NAME:
         return error("quorum_member_corrupt")
@@ -78,7 +77,7 @@ def corruption_problem(name: str) -> Problem:
 
 
 class CompactionTask:
-    """Does this node's share of compaction and defragmentation."""
+    """Compacts etcd's history (on the coordinator), defragments the local etcd member, and reports etcd alarms."""
 
     def __init__(self, context: NodeContext, quota_bytes: int = QUOTA_BYTES) -> None:
         self._context = context
@@ -92,7 +91,7 @@ class CompactionTask:
         self._full = False
 
     async def run(self) -> None:
-        """Run the store's maintenance once a minute."""
+        """Run etcd compaction, defragmentation and the alarm check once a minute."""
         while True:
             await self._context.defer_to_leases()
             try:

@@ -36,7 +36,11 @@ class DiskClaims(Value, frozen=True, kw_only=True):
 
 
 async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, str]) -> ProgramAnswer:
-    """Replace a resource's claims, or refuse. `disks` maps devices to UUIDs. Raises StoreError and CorruptData."""
+    """Reserve `disks` (device to UUID) for a resource, replacing its previous reservations.
+
+    Return an error response if a disk is already in use, or if this node no longer owns the resource's group. Raises
+    StoreError and CorruptData.
+    """
     quorum = context.quorum_spec
     for device in disks if quorum.kind == "block_device" else ():
         if await in_thread(_is_same_device, device, quorum.path):
@@ -62,7 +66,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
 
 
 async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:
-    """Return a problem if a resource has claimed a device that should become the quorum disk. Raises StoreError."""
+    """Return a problem if `device` cannot be the quorum disk because a resource uses it. Raises StoreError."""
     try:
         uuid = await DiskExecutor(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_tag(device, "UUID"))
     except (OSError, DiskNotResponding):
@@ -77,7 +81,6 @@ def _taken(device: str, resource: str) -> Problem:
 
 
 async def _read(store: Store) -> tuple[dict[str, str], Guard]:
-    """Return the claims, and the guard that they have not changed."""
     key = keys.DISK_CLAIMS
     item = (await store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)).get(key)
     if item is None:
@@ -86,7 +89,7 @@ async def _read(store: Store) -> tuple[dict[str, str], Guard]:
 
 
 async def _names(store: Store, users: Mapping[str, str], name_of: Callable[[ResourceSpec], str]) -> dict[str, str]:
-    """Return the names of the users that still exist, by ID. The cache could lack a new resource."""
+    """Map the IDs of the resources in `users` that still exist to their names. Bypasses the cache, which can lag."""
     names = {}
     for user in set(users.values()):
         key = keys.SPEC_RESOURCE + user

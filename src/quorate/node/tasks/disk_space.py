@@ -28,18 +28,18 @@ CLEAR_PERCENT: Final = 88
 """The threshold below which a warning clears. The hysteresis keeps a disk at the limit from flapping."""
 ENOUGH_BYTES: Final = 5 << 30
 ENOUGH_INODES: Final = 100_000
-"""With this much room, a large disk has no warning. A node never needs more."""
+"""A file system with this many free inodes causes no inode warning, whatever percentage is used."""
 ENOUGH_DATA_BYTES: Final = 50 << 30
-"""The same for the data of a resource, which can grow much faster."""
+"""A file system with resource data causes no space warning while this many bytes are free."""
 DISK_TIMEOUT_S: Final = 2.0
 
 
 def full_disks(
     directories: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = ENOUGH_BYTES
 ) -> tuple[FullDisk, ...]:
-    """Return the nearly full file systems of these directories, each with its first directory.
+    """Return the nearly full file systems that contain `directories`, each named by the first such directory.
 
-    `warned` are the directories of the last result. The percentages are those of df(1).
+    Directories in `warned` already have a warning, and get a lower threshold. Usage is computed as by df(1).
     """
     found, seen = [], set[int]()
     for directory in directories:
@@ -98,7 +98,6 @@ class DiskSpaceTask:
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 
     def _resources_here(self) -> list[ResourceSpec]:
-        """Return the resources that are online on this node, or have a replica here."""
         view, node = self._context.view, self._context.node
         owned = {group for group, known in view.assignments.items() if known.record.owner == node}
         return [
@@ -109,7 +108,7 @@ class DiskSpaceTask:
         ]
 
     async def _check(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
-        """Return the full disks of some directories. A hung disk keeps its last result, and blocks only one thread."""
+        """If a disk hangs, it blocks only one thread, and its previous result is returned."""
         before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in directories]
         work = self._work.setdefault(directories, DiskExecutor(str(directories[0]), DISK_TIMEOUT_S))
         try:

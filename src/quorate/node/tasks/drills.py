@@ -1,8 +1,8 @@
-"""Run drills as coordinator, and inject the failures that concern this node (decision 0189).
+"""Run failover drills on the coordinator, and inject the failures that target this node (decision 0189).
 
 The coordinator checks that a drill is safe, starts it, monitors the cluster, and records the result. If it is lost
-during a drill, the next coordinator resumes from the record. The drill's node marks the record before it injects the
-failure, so it never injects the same failure twice.
+during a drill, the next coordinator resumes from the drill's record in the store. The target node marks that record
+before it injects the failure, so it never injects the same failure twice.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class DrillTask:
         self._scheduled_at_s = 0.0
 
     async def run(self) -> None:
-        """Run `step` every half second. Never returns."""
+        """Advance the failover drills every half second. Never returns."""
         while True:
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             try:
@@ -60,7 +60,10 @@ class DrillTask:
                 log.retry("drill", detail=f"the drill cannot be recorded now: {problem}")
 
     async def step(self) -> None:
-        """Inject this node's failure if due. As coordinator, schedule, start or finish a drill. Raises StoreError."""
+        """Inject a failure if a running drill targets this node. On the coordinator, also advance the drill.
+
+        Advancing means scheduling, starting or finishing it. Raises StoreError.
+        """
         drill = active_drill(self._view)
         if drill is not None and drill.state == "running" and drill.node == self._context.node:
             await self._inject_failure(drill)
@@ -86,7 +89,6 @@ class DrillTask:
             self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
 
     async def _violations(self, drill: Drill, wall_s: float) -> str:
-        """Return why the drill must not start now, or "" if it may."""
         current = self._view.copy_with_writes(())
         found = await in_thread(drill_violations, current, drill, decision_time_at(current, wall_s, {}))
         return "; ".join(problem.what for problem in found)
@@ -113,7 +115,7 @@ class DrillTask:
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 
     async def _write(self, known: Versioned[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
-        """Write the record of a drill and the intent of its node. Return False if something has changed meanwhile."""
+        """Write a drill's record, and optionally its node's desired state. Return False on a write conflict."""
         coordinator = self._view.authority.coordinator
         if coordinator is None:
             return False
@@ -142,7 +144,6 @@ class DrillTask:
         )
 
     async def _schedule(self, wall_s: float) -> None:
-        """Request the scheduled drill if it is due and safe. Otherwise, try again a minute later."""
         node = scheduled_node(self._view, decision_time_at(self._view, wall_s, {}).hour, wall_s)
         if not node:
             return

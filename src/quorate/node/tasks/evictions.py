@@ -19,10 +19,7 @@ from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.3
 SWEEPS: Final = 40
-"""How many times the coordinator checks after an eviction if etcd lists a member of the evicted node again.
-
-The evicted node may have added this member at the last moment.
-"""
+"""How many times the coordinator rechecks for an etcd member that an evicted node added at the last moment."""
 
 
 class EvictionTask:
@@ -36,7 +33,7 @@ class EvictionTask:
         self._sweeps = 1
 
     async def run(self) -> None:
-        """Take the next step of every eviction every `CHECK_INTERVAL_S`. Never returns."""
+        """On the coordinator, advance all pending node evictions every `CHECK_INTERVAL_S`. Never returns."""
         while True:
             if self._context.leads():
                 try:
@@ -81,7 +78,6 @@ class EvictionTask:
                     log.info("eviction", detail=f"{with_kind(known.record.name)} was evicted")
 
     async def _sweep(self, members: tuple[Member, ...]) -> None:
-        """Remove etcd members that evicted nodes added at the last moment."""
         listed = {known.record.peer_url for known in self._view.nodes.values()}
         evicted = {known.record.peer for known in self._view.evicted.values()} - listed - {""}
         for member in members:

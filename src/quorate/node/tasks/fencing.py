@@ -44,17 +44,17 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 RETRY_S: Final = 30.0
-"""Seconds between attempts to fence a node that is already down, if groups wait for the proof that it is off."""
+"""Seconds between attempts to fence a node that is declared down, while groups wait for it to be powered off."""
 SELF_FENCE_GRACE_S: Final = 25.0
-"""How long a node that is still heard may finish stopping its resources before it is fenced.
+"""How long a node that still sends heartbeats may take to stop its resources before it is fenced.
 
-Most OCF agents declare a `stop` timeout of 20 s. Groups that need only the proof `lease` do not wait for this."""
+Most OCF agents declare a `stop` timeout of 20 s. Groups that fail over on lease expiry alone do not wait for this."""
 MAX_WRITE_ATTEMPTS: Final = 5
 """How many times the daemon tries to write a fence device's result to the store."""
 
 
 class FencingTask:
-    """Fences suspected nodes, and remembers which fencing this node has begun."""
+    """Powers off unreachable nodes with their fence devices (STONITH), and records the results in the store."""
 
     def __init__(
         self, context: NodeContext, agents: FenceAgents, secret_keys: SecretKeys, now: Callable[[], float] = boot_time_s
@@ -66,13 +66,13 @@ class FencingTask:
         self._secret_keys = secret_keys
         self._now = now
         self._seen_at: dict[FenceTarget, float] = {}
-        """For each node that must be fenced: when this node first knew that, in seconds since boot."""
+        """For each node to be fenced, when this node first noticed that, in seconds since boot."""
         self._begun: set[FenceTarget] = set()
         self._unrecorded: list[tuple[int, FenceAttempt]] = []
         """Successful calls of fence agents that are not yet recorded in the fenced node's history."""
 
     async def run(self) -> None:
-        """After every step of the run loop, start fencing the nodes that are due.
+        """Start fencing the nodes that are due, after each iteration of the daemon's main loop.
 
         Cancelling this task also cancels the fencing in progress.
         """
@@ -87,7 +87,7 @@ class FencingTask:
                 await self._context.stepped()
 
     def _due(self) -> tuple[FenceTarget, ...]:
-        """Return the nodes to fence now. Each returned node has had enough time to show that it runs."""
+        """Return the nodes to fence now: those whose grace period for showing that they are alive has passed."""
         now, found = self._now(), fence_targets(self._view, self._context.node, leads=self._context.leads())
         self._seen_at = {target: self._seen_at.get(target, now) for target in found}
         return tuple(
@@ -101,19 +101,18 @@ class FencingTask:
         )
 
     def _is_self_fencing(self, target: FenceTarget) -> bool:
-        """Return True if the node's heartbeats say that it is stopping its resources."""
         peer = (target.node, target.incarnation)
         return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())
 
     def _runs_again(self, target: FenceTarget) -> bool:
-        """Return True if heartbeats come from a later incarnation of the node, as after a power cut of all nodes."""
+        """Return True if the node sends heartbeats with a new incarnation, as after a cluster-wide power outage."""
         return any(
             one.peer.node == target.node and one.peer.incarnation != target.incarnation and not one.silent
             for one in self._context.heard()
         )
 
     async def fence(self, target: FenceTarget) -> bool:
-        """Fence the node. Return True if the fence devices of one level confirmed that it is off."""
+        """Fence the target node. Return True if all devices of one fencing level confirmed the power-off."""
         done = await self._try_levels(target)
         while self._unrecorded:
             await self._record_attempt(*self._unrecorded.pop(0))
@@ -123,7 +122,6 @@ class FencingTask:
         return done
 
     async def _try_levels(self, target: FenceTarget) -> bool:
-        """Try one level of fence devices after the other. Return True if one level succeeded."""
         for level in fence_levels(self._view, target.node):
             if await self._try_level(target, level):
                 by = " and ".join(device.name for device in level)
@@ -142,7 +140,6 @@ class FencingTask:
         return False
 
     async def _try_level(self, target: FenceTarget, level: FenceLevel) -> bool:
-        """Call the fence devices of one level one after the other. Return True if all these devices succeeded."""
         for device in level:
             if device.delay_ms:
                 await asyncio.sleep(device.delay_ms / 1000)
@@ -156,7 +153,7 @@ class FencingTask:
         return True
 
     async def _must_still_be_fenced(self, target: FenceTarget) -> bool:
-        """Return True if the store still says what made the node a target.
+        """Return True if the target's membership record in etcd is unchanged, so that fencing is still justified.
 
         The cache is not enough: after a stall it is stale, and this node could fence one that came back long ago.
         """
@@ -196,7 +193,7 @@ class FencingTask:
         return succeeded
 
     async def _record_proof(self, target: FenceTarget, by: str) -> None:
-        """Record that a node is off, and try again until the write succeeds, because groups may wait for this proof."""
+        """Record that the node is powered off. Retry until the write succeeds, because failovers may wait for it."""
         while (decided := fencing_transaction(self._view, target, by, self._context.wall_time()))[1]:
             try:
                 if (await self._store.commit(*decided)).succeeded:
@@ -208,7 +205,6 @@ class FencingTask:
             await self._context.stepped()
 
     async def _record_attempt(self, node: int, attempt: FenceAttempt) -> None:
-        """Record a call of a fence agent. If another write came first, try again, up to `MAX_WRITE_ATTEMPTS` times."""
         for _ in range(MAX_WRITE_ATTEMPTS):
             guards, writes = attempt_transaction(self._view, node, attempt)
             if not writes:

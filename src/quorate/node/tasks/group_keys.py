@@ -1,10 +1,10 @@
-"""Keep the keys of programs, the values of resource types and the attributes of OCF agents in the store.
+"""Serve the key-value data that supervised programs, resource types and OCF agents keep in the store.
 
 Every write is guarded by the owner's membership and the group's assignment. So a node that has lost the group can never
 write a key, however late its write arrives. The one exception is a standby's agent: it can write its own node's
 attributes, guarded by that node's membership.
 
-Each of the three kinds has its own size and rate limits, so that a program cannot use up the others'.
+Each of the three kinds of writer has separate size and rate limits.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_r
 KEYS_PATH: Final = "/v1/keys"
 KEY_PREFIX: Final = f"{KEYS_PATH}/"
 PREVIOUS_PREFIXES: Final = ("job-runs/", "replicas/")
-"""Programs cannot use these keys. Versions 1.0 and 1.1 read them for a resource that has stored no value yet."""
+"""Key prefixes that programs cannot use, because versions 1.0 and 1.1 read a resource type's state from them."""
 ATTRIBUTES_PATH: Final = "/v1/node-attributes/"
 STORE_TIMEOUT_S: Final = 5.0
 RETRY_S: Final = 0.05
 BYTES_PER_S: Final = 100_000
-"""How many bytes a second a group may write on average. Each write counts all keys of the group."""
+"""The average write rate limit of a group. Each write is charged the total size of the group's keys."""
 MIN_WRITE_BYTES: Final = 5_000
 """The minimum number of bytes that a write counts against the rate limit."""
 BURST_S: Final = 10.0
@@ -48,9 +48,9 @@ _STATUS: Final = {"group_key_changed": 412, "group_key_too_large": 413, "group_k
 
 
 def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
-    """Return the guards for a write by a node that does not own the group: its membership is unchanged.
+    """Return etcd transaction guards that hold while the node's membership and the resource's spec are unchanged.
 
-    Return None if this node is not up, or if the resource was deleted.
+    For writes by a node that does not own the group. Return None if the node is not up, or the resource was deleted.
     """
     spec, member = view.resources.get(resource), view.authority.up().get(node)
     if spec is None or member is None:
@@ -61,12 +61,10 @@ def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, .
 
 
 class _RateLimiter(MutableState):
-    """The rate limiter of one writer, in bytes per second."""
-
     due_s: float = 0.0
 
     def allows(self, size_bytes: int, now_s: float) -> bool:
-        """Return True, and count the write, if it is allowed now."""
+        """Return True, and charge the write to the rate limit, if the limit allows it now."""
         if self.due_s > now_s:
             return False
         self.due_s = max(self.due_s, now_s - BURST_S) + max(size_bytes, MIN_WRITE_BYTES) / BYTES_PER_S
@@ -74,14 +72,14 @@ class _RateLimiter(MutableState):
 
 
 class GroupKeys:
-    """Reads and writes the keys of the groups that this node owns."""
+    """Handles the requests of programs, resource types and OCF agents for their key-value data in the store."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._rates: dict[tuple[_Writer, str], _RateLimiter] = {}
 
     async def handle(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        """Handle a request for a group's keys or a resource's values. Raises StoreError and CorruptData."""
+        """Handle a key-value request of a program or a resource type. Raises StoreError and CorruptData."""
         known = self._context.view.resources.get(resource)
         if known is None:
             return error_response(409, error("assignment_over"))
@@ -162,7 +160,6 @@ class GroupKeys:
         )
 
     async def _read(self, key: str) -> tuple[GroupData, int | None]:
-        """Return the record with this store key, and its revision, which is None if there is no record."""
         snapshot = await self._context.store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)
         item = snapshot.get(key)
         return read_group_data(snapshot, key), item.mod_revision if item is not None else None

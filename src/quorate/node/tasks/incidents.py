@@ -46,7 +46,10 @@ class IncidentTask:
         self._has_work = asyncio.Event()
 
     def on_change(self, changed: Collection[str] | None) -> None:
-        """Update the records after a change of the cache. `changed` is None if everything may have changed."""
+        """Update the tracked incidents and moves after a cache update.
+
+        `changed` is None if any key may have changed.
+        """
         self._update(changed)
         if self._is_busy():
             self._has_work.set()
@@ -92,10 +95,7 @@ class IncidentTask:
                 self._context.measurements.moves += moves.total - previous
 
     async def _write_record(self, key: str, made: V, known: Versioned[V] | None, surplus: list[str]) -> bool:
-        """Write a record and delete the surplus ones, if this node is the coordinator. Return True if that was done.
-
-        `known` is the record that is replaced.
-        """
+        """On the coordinator, replace the record `known` and delete the `surplus` keys. Return True on success."""
         coordinator = self._view.authority.coordinator
         if coordinator is None or not self._context.leads():
             return False
@@ -104,11 +104,9 @@ class IncidentTask:
         return (await self._store.commit(guards, writes)).succeeded
 
     def _surplus_incidents(self) -> list[str]:
-        """Return the keys of the oldest incidents, which must be deleted to make room for one more."""
         known = sorted(self._view.incidents, key=incident_sort_key)
         return [keys.INCIDENT + incident for incident in known[: max(0, len(known) + 1 - INCIDENTS_KEPT)]]
 
     def _surplus_moves(self) -> list[str]:
-        """Return the keys of the oldest records of moves, which must be deleted to make room for one more."""
         known = sorted(self._view.planned_moves)
         return [f"{keys.PLANNED_MOVES}{old}" for old in known[: max(0, len(known) + 1 - PLANNED_MOVES_KEPT)]]

@@ -19,7 +19,7 @@ CHECK_INTERVAL_S: Final = 5.0
 
 
 def installed_version(running: Path) -> str:
-    """Return the version that starts next, if it differs from the one in the directory `running`.
+    """Return the installed Quorate version if it differs from the running one, which is in the directory `running`.
 
     Return "" if they are the same, or if Quorate was not installed from its package.
     """
@@ -31,7 +31,7 @@ def installed_version(running: Path) -> str:
 
 
 async def watch_installed_version(context: NodeContext) -> None:
-    """Update what this node reports about its software. Never returns."""
+    """Poll for a package upgrade, and add the installed version to this node's status. Never returns."""
     directory, membership = Path(sys.prefix), context.membership
     while True:
         found = await in_thread(installed_version, directory)

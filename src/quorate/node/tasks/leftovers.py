@@ -1,7 +1,7 @@
-"""Probe OCF agents for leftovers of resources that should not run on this node (decision 0208).
+"""Probe OCF agents for resources that are active on this node but should not be (decision 0208).
 
-Each agent is probed once after this node has joined, or after its resource was created. What the cluster started here
-and never stopped is stopped now. Everything else is only reported, and rechecked until it is gone.
+Each agent is probed once after this node has joined, or after its resource was created. A resource that the cluster
+started here and never stopped is stopped now. Any other is only reported, and probed again until it is gone.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 30.0
-"""Seconds until an agent that has found something is probed again."""
+"""Seconds until a resource that was found active is probed again."""
 RETRY_S: Final = 1.0
 
 
 class LeftoverTask:
-    """Keeps `found` up to date, and calls `on_change` whenever it changes.
+    """Probes OCF agents for resources that should not be active on this node, and lists them in `found`.
 
-    `search` probes a resource's agent; its second argument permits a stop. It returns None if it cannot probe now.
+    `on_change` is called when `found` changes. `search(resource, may_stop)` runs a probe, or returns None if it cannot.
     """
 
     def __init__(
@@ -38,12 +38,12 @@ class LeftoverTask:
         watched = (keys.SPEC_RESOURCE, keys.ASSIGNMENT, keys.MEMBER, keys.INTENT_GROUP, keys.INTENT_NODE)
         self.wake = Waker((*watched, keys.INTENT_CLUSTER), CHECK_INTERVAL_S)
         self.found: dict[str, str] = {}
-        """What the agents have found, by the id of the resource."""
+        """A description of each resource that is unexpectedly active on this node, by resource ID."""
         self._probed_at: dict[tuple[str, str, bool], float] = {}
         """When an agent was probed, by incarnation, resource, and permission to stop."""
 
     async def run(self) -> None:
-        """Probe the agents whenever that is due. Never returns."""
+        """Run the OCF probes that are due, after each relevant store change and periodically. Never returns."""
         while True:
             await self.wake.wait()
             if self._context.is_up() and not await self._search():
@@ -51,7 +51,7 @@ class LeftoverTask:
             await asyncio.sleep(RETRY_S)  # hundreds of groups can move at once, and a takeover comes first
 
     async def _search(self) -> bool:
-        """Probe each agent that is due. Return False if one of them must be retried soon."""
+        """Run the OCF probes that are due. Return False if one could not run and must be retried."""
         context, before, is_complete = self._context, dict(self.found), True
         noted = await in_thread(noted_resources, context.file_paths.start_markers)
 

@@ -36,10 +36,10 @@ _FILE_ERRORS: Final = (OSError, DiskNotResponding, CorruptData)
 
 
 class LocalAlertTask:
-    """Sends the alert `node_cannot_report`.
+    """Sends the alert `node_cannot_report` directly from this node when the cluster cannot record alerts.
 
-    `causes` returns the problems that can explain it, the likeliest first. `started_s` is the sentinel's start time, in
-    seconds since boot.
+    `causes` returns the problems that may explain the outage, the likeliest first. `started_s` is the sentinel's start
+    time, in seconds since boot.
     """
 
     def __init__(
@@ -64,7 +64,10 @@ class LocalAlertTask:
         self._sending = dict[str, asyncio.Task[None]]()
 
     async def run(self) -> None:
-        """Check periodically whether ordinary alerts work, and send messages. Never returns."""
+        """Check periodically whether the coordinator can record alerts, and send a local alert if not.
+
+        Never returns.
+        """
         await self.load()
         async with asyncio.TaskGroup() as deliveries:
             while True:
@@ -73,7 +76,7 @@ class LocalAlertTask:
                 await self.sync_files()
 
     def step(self, now_s: float, deliveries: asyncio.TaskGroup) -> None:
-        """Raise or resolve the alert, and start a delivery to each receiver that is due and not busy."""
+        """Raise or resolve the `node_cannot_report` alert, and start the deliveries that are due."""
         if self._is_stopping():
             return
         context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
@@ -95,7 +98,7 @@ class LocalAlertTask:
                 self._sending[receiver.name] = deliveries.create_task(self._send(receiver, *due))
 
     def _trouble(self) -> str:
-        """Return why ordinary alerts do not work, as a phrase to follow the node's name, or "" if they work."""
+        """Describe why cluster alerts do not work, as a phrase to follow the node's name. Return "" if they work."""
         if not self._context.cache_updated_at or self._context.cache_age_s() >= STALE_AFTER_S:
             return "has had no response from the cluster database"
         if self._cannot_record():
@@ -143,7 +146,7 @@ class LocalAlertTask:
         return [known.record for known in self._context.view.alert_receivers.values()]
 
     async def load(self) -> None:
-        """Load the previous daemon's state. The file in /run is newer, but a reboot deletes it."""
+        """Load the local alerts that the previous daemon saved, preferring the newer copy in /run if it exists."""
         with contextlib.suppress(*_FILE_ERRORS):
             self._state = self._on_disk = decode(
                 await self._disk.run(self._paths.local_alerts_on_disk.read_bytes), LocalAlerts
@@ -152,7 +155,7 @@ class LocalAlertTask:
             self._state = self._in_run = decode(await self._run.run(self._paths.local_alerts.read_bytes), LocalAlerts)
 
     async def sync_files(self) -> None:
-        """Save the state, and read what the next messages need. The next round retries whatever fails."""
+        """Save the local alerts to disk, and preload the receivers and secret keys. The next call retries failures."""
         with contextlib.suppress(*_FILE_ERRORS):
             if (state := self._state) != self._in_run:
                 await self._run.run(partial(write_file, self._paths.local_alerts, encode(state)))
@@ -169,7 +172,10 @@ class LocalAlertTask:
                 self._on_disk = state
 
     def _read_snapshot(self) -> None:
-        """Load the receivers from the snapshot. The thread sets them itself, because it can outlast the timeout."""
+        """Load the alert receivers from the store snapshot.
+
+        Sets the attribute directly, as it may outlast its timeout.
+        """
         snapshot, found = read_store_snapshot(self._paths.store_snapshot), list[AlertReceiver]()
         if snapshot is None or snapshot.manifest.cluster_id != self._context.identity.cluster_id:
             log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")

@@ -25,14 +25,14 @@ WRITE_TIMEOUT_S: Final = 5.0
 
 
 class MonitorHeartbeatTask(LocalValue):
-    """Runs one heartbeat task for each external monitor."""
+    """Sends periodic heartbeats to external monitors (dead man's switches) while this node is the coordinator."""
 
     context: NodeContext
     sender: AlertSender
     secret_keys: SecretKeys
 
     async def run(self) -> None:
-        """Start and cancel the task of each monitor when the receivers or the coordinator change. Never returns."""
+        """Keep one heartbeat task running per external monitor while this node is the coordinator. Never returns."""
         running = dict[tuple[str, int], asyncio.Task[None]]()
         async with asyncio.TaskGroup() as tasks:
             while True:
@@ -53,7 +53,6 @@ class MonitorHeartbeatTask(LocalValue):
             await asyncio.sleep(began_s + (monitor.alive_every_s if is_sent else RETRY_S) - now_s())
 
     async def _write(self) -> bool:
-        """Return True if the cluster database accepts a write from this node as its coordinator."""
         coordinator = self.context.view.authority.coordinator
         if coordinator is None or not self.context.leads():
             return False

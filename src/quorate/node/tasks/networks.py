@@ -95,8 +95,6 @@ class NetworkTask:
         if not isinstance(change, AddressAdded) or (change.interface_index, change.address) not in self._own_addresses:
             self._wake.set()
 
-    # ---------------------------------------------------------------- writing
-
     async def _write(self) -> bool:
         """Write changed interfaces and networks to the store. Return False if the write must be retried."""
         context, view = self._context, self._context.view
@@ -140,10 +138,7 @@ class NetworkTask:
         return Unchanged(keys.join(context.node), join.revision), guard(key, me)
 
     async def _record(self, findings: DiscoveryResult) -> bool:
-        """As coordinator, write the network and node records that follow from all nodes' status.
-
-        Return False if the write must be retried.
-        """
+        """On the coordinator, write the discovered networks and node addresses. Return False on a write conflict."""
         view = self._context.view
         coordinator = view.authority.coordinator
         if not findings or coordinator is None:
@@ -167,7 +162,6 @@ class NetworkTask:
 
 
 def _interfaces(links: list[Link], addresses: list[InterfaceAddress]) -> list[AdapterStatus]:
-    """Return the network interfaces of this machine, except loopback, with their addresses."""
     return [
         AdapterStatus(
             name=link.name,

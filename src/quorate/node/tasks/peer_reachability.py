@@ -20,10 +20,10 @@ from quorate.runtime.clock import boot_time_s
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_MEMBERS_EVERY: Final = 5
 MAX_CHECK_EVERY: Final = 30
-"""Responsive etcd members are probed only once in 5 to 30 checks: the more nodes probe, the less often."""
+"""The maximum number of check rounds between probes of responsive etcd members. Larger clusters probe less often."""
 MAX_MISSES: Final = 3
 STATUS_DELAY_S: Final = 1.0
-"""Seconds until a node has certainly written to the store which nodes it hears."""
+"""The maximum seconds that a node needs to report to the store whose heartbeats it receives."""
 
 
 def _unreachable_problem(view: ClusterView, node: int) -> Problem:
@@ -62,7 +62,7 @@ class PeerReachabilityTask:
             await self.check()
 
     async def check(self) -> None:
-        """Check the other nodes once, and put the results in the cache."""
+        """Check once for blocked heartbeats and unreachable etcd members, and put the results in the cache."""
         view, timings = self._view, self._context.timings
         last_turn_s = path_report_delay_s(view, max(view.nodes, default=0), timings)
         view.blocked_pairs = self._silence.update(

@@ -27,14 +27,14 @@ class ReadPosition(Value, frozen=True, kw_only=True):
     generation: int
     revision: int
     formed: int
-    """The revision of the newest cluster formation that this node has read, or 0."""
+    """The store revision of the last cluster formation (cold start) that this node has read, or 0."""
 
     def is_contained_in(self, generation: int, revision: int, formed: int) -> bool:
-        """Return True if a store contains everything that this node has read.
+        """Return True if a store contains all changes up to this read position, so that it was not rolled back.
 
-        `revision` is the store's newest revision, and `formed` the one at which the cluster was last formed. If this
-        node has read beyond `formed` but knows another formation, the cluster was formed by nodes that lack some of its
-        data. Until the cluster is formed again, a `revision` that is too low reveals the loss.
+        `revision` is the store's newest revision, and `formed` the one of the cluster's last cold start. If this node
+        has read beyond `formed` but recorded a different cold start, the cluster was started by nodes that lack some of
+        its data. Until the next cold start, a `revision` that is too low reveals the loss.
         """
         if generation != self.generation:
             return True
@@ -42,7 +42,7 @@ class ReadPosition(Value, frozen=True, kw_only=True):
 
 
 class ReadPositionTask:
-    """Saves this node's read position, and compares it with the store after a restart."""
+    """Saves the last store revision that this node has read, to detect a rollback of the store after a restart."""
 
     def __init__(self, context: NodeContext) -> None:
         self._path = path = context.file_paths.read_position
@@ -53,7 +53,7 @@ class ReadPositionTask:
         """The read position that the previous daemon saved."""
 
     async def run(self) -> None:
-        """Save the read position whenever it advances. Never returns."""
+        """Write the last store revision that this node has read to disk whenever it advances. Never returns."""
         written = self._previous
         while True:
             await self._context.wait_for_next_check(SAVE_INTERVAL_S)

@@ -16,7 +16,7 @@ V = TypeVar("V", bound=Value)
 
 
 class Waker:
-    """Wakes a task when records with these key prefixes change, and periodically to catch local changes."""
+    """Wakes a task when a store key with one of the watched prefixes changes, and at least once per interval."""
 
     def __init__(self, watched_keys: tuple[str, ...], interval_s: float) -> None:
         self._watched_keys = watched_keys
@@ -24,7 +24,7 @@ class Waker:
         self._event = asyncio.Event()
 
     def on_change(self, batch: WatchBatch | None) -> None:
-        """Handle a store change. `batch` is None if everything may have changed."""
+        """Wake the waiting task if a watched key has changed. `batch` is None if any key may have changed."""
         if batch is None or any(change.key.startswith(self._watched_keys) for change in batch.changes):
             self._event.set()
 
@@ -33,7 +33,7 @@ class Waker:
         self._event.set()
 
     async def wait(self) -> None:
-        """Wait for the next change, but not longer than the interval."""
+        """Wait until a watched store key changes, or the polling interval has passed."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(self._interval_s):
                 await self._event.wait()
@@ -41,10 +41,9 @@ class Waker:
 
 
 async def write_status(context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V) -> bool:
-    """Write one of this node's status records. Return False if another write came first. Raises StoreError.
+    """Replace this node's status record `known` by compare-and-swap. Return False on a conflict.
 
-    `known` is the last record of this kind. Nothing is written after an eviction, or if another process has become this
-    node.
+    Nothing is written after an eviction, or if the node has rejoined as another incarnation. Raises StoreError.
     """
     key, member = keys.status(context.node, kind), context.view.authority.members[context.node]
     guards = (Unchanged(keys.member(context.node), member.revision), guard(key, known))

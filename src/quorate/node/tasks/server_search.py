@@ -1,4 +1,4 @@
-"""Search for the unmanaged servers of one resource type. Each type has its own thread, because a search can hang."""
+"""Find servers of one resource type that run outside the cluster. Each type has a thread, as a search can hang."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ USER_CACHE_TTL_S: Final = 60.0
 
 
 class ServerSearch:
-    """Finds servers outside this node's sandboxes. `sentinel` is the PID of its sentinel."""
+    """Finds servers of one resource type that the cluster did not start. `sentinel` is the local sentinel's PID."""
 
     def __init__(self, kind: str, sentinel: int, timeout_s: float) -> None:
         self.has_failed = False
@@ -26,10 +26,11 @@ class ServerSearch:
         self._users: dict[tuple[str, ...], set[int]] = {}
         self._users_until_s = 0.0
         self._processes: dict[tuple[int, int, int], Process | None] = {}
-        """The cache of processes already read. None stands for one that belongs to the cluster or the kernel."""
+        """The cache of inspected processes. The value is None for kernel threads and processes that the cluster
+        manages."""
 
     async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
-        """Return those of `servers` that have this type and are running, by resource."""
+        """Return the unmanaged running server of each resource in `servers` that has this finder's type."""
         own = {resource: key for resource, key in servers.items() if key.type == self._kind}
         try:
             found = await self._thread.run(lambda: self._find(own)) if own else {}

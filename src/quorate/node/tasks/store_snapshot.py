@@ -53,8 +53,7 @@ class StoreSnapshotTask:
         self._pack = pack
         self._saved_revision = 0
         self.rollback_problem: Problem | None = None
-        """The problem that the store lacks changes that this node had read. None if it lacks none, or if that is
-        unknown."""
+        """The error that reports a rollback of the store, or None if none was detected."""
         self._archived: tuple[Path, BackupManifest] | None = None
         self._compared = False
         self._disk = DiskExecutor(f"the disk of {path}", DISK_TIMEOUT_S)
@@ -102,7 +101,6 @@ class StoreSnapshotTask:
         return lacks_changes(now, self._cluster_id, previous)
 
     async def _compare(self, now: StoreSnapshot) -> None:
-        """Compare the previous daemon's snapshot with the store once, before it is replaced."""
         if self._compared:
             return
         try:
@@ -124,7 +122,6 @@ class StoreSnapshotTask:
             log.warning("copy", detail=self.rollback_problem.what)
 
     async def _check_archived(self) -> None:
-        """Clear the problem of lost changes if an operator has removed the snapshot that was kept as evidence."""
         if self._archived is not None:
             with contextlib.suppress(DiskNotResponding, OSError):
                 if not await self._disk.run(self._archived[0].exists):
@@ -132,10 +129,7 @@ class StoreSnapshotTask:
 
 
 def _archive_newer_snapshot(path: Path, now: StoreSnapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
-    """Archive the previous snapshot if the store lacks changes that it has.
-
-    Return the newest archived snapshot, or None if there is none.
-    """
+    """Archive the snapshot at `path` if the store was rolled back. Return the newest archived snapshot, if any."""
     previous = read_store_snapshot(path)
     if previous is not None and lacks_changes(now, cluster_id, previous):
         path.rename(path.with_name(_archive_name(path, f"{previous.manifest.generation}.{previous.manifest.revision}")))

@@ -29,10 +29,10 @@ CHECK_INTERVAL_S: Final = 10.0
 
 
 class TypeReportTask:
-    """Keeps this node's files of registered types, and its report on resource types, up to date.
+    """Writes the code of registered resource types to disk, and reports which types are usable on this node.
 
-    `types` returns this node's resource types. It is lazy because its imports would delay the daemon's start. `found`
-    returns the leftovers that agents have found on this node (`node.tasks.leftovers`).
+    `types` returns this node's resource types; it is lazy because its imports would delay the daemon's start. `found`
+    returns the resources that OCF probes found unexpectedly active here.
     """
 
     def __init__(
@@ -70,7 +70,7 @@ class TypeReportTask:
                 log.warning("resource types", detail=f"the report about resource types waits: {problem}")
 
     def _examine(self, used: list[str], removed: Collection[str]) -> TypesStatus:
-        """Read the types of these names, which can take seconds."""
+        """Load the resource types named in `used`, and report their versions and errors. This can take seconds."""
         types, unusable, versions = self._types(), dict[str, str](), dict[str, str]()
         for name in removed:
             types.why_unusable(name)  # the catalogue forgets its manifest
@@ -82,7 +82,6 @@ class TypeReportTask:
         return TypesStatus(unusable=unusable, versions=versions)
 
     async def _report(self, report: TypesStatus) -> None:
-        """Write the report to the store if it has changed. If another write comes first, retry later."""
         known = self._context.view.types.get(self._context.node)
         if report == (known.record if known is not None else TypesStatus()):
             return
@@ -93,9 +92,9 @@ class TypeReportTask:
 def write_type_files(
     directory: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]
 ) -> dict[str, str]:
-    """Write each registered type's file to `directory`, and delete all other types there except those in `kept`.
+    """Write the source file of each registered resource type to `directory`, and delete obsolete ones.
 
-    Return the types whose files cannot be written, each with the reason.
+    The types in `kept` are not deleted. Return an error text for each type whose file cannot be written.
     """
     not_stored: dict[str, str] = {}
     for name, record in registered.items():
@@ -113,7 +112,7 @@ def write_type_files(
 
 
 def _write_if_changed(file: Path, code: bytes) -> None:
-    """Write a file only if its content differs: resource hosts take a new mtime for a new version."""
+    """Skip unchanged files: resource hosts treat a new mtime as a new version of the resource type."""
     if file.is_file() and file.read_bytes() == code:
         return
     file.parent.mkdir(mode=0o700, exist_ok=True)

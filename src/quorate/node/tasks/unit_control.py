@@ -33,19 +33,19 @@ the other units."""
 
 
 class UnitControlTask:
-    """Takes control of the systemd units of all resources on this node."""
+    """Installs systemd drop-ins so that only the cluster can start the units that its resources use."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self.wake = Waker((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.ASSIGNMENT, keys.MEMBER), CHECK_INTERVAL_S)
         self._has_systemd = context.file_paths.owns_machine and systemd.is_running()
-        """False for a node that is only a process among others on its machine, as in a lab without namespaces."""
+        """False if systemd is not running, or if this node shares its machine with other nodes, as in a test lab."""
         self._must_reload = False
         self._stopping = set[str]()
         """The units whose stop has not finished at the last check."""
 
     async def run(self) -> None:
-        """Keep control of the units, and keep this node's report in the store up to date. Never returns."""
+        """Keep the systemd drop-ins and this node's status record about units up to date. Never returns."""
         while True:
             await self.wake.wait()
             if not self._context.is_up():
@@ -60,7 +60,6 @@ class UnitControlTask:
                 await asyncio.sleep(RETRY_S)
 
     async def _take_control(self) -> UnitsStatus:
-        """Take control of all units that resources use, and release the others. Return the report about them."""
         context = self._context
         specs = (known.record for known in context.view.stored_resources.values())
         wanted = {unit: spec.group for spec in specs if (unit := unit_of(spec.type))}
@@ -106,7 +105,6 @@ class UnitControlTask:
         return True
 
     def _runs_elsewhere(self, group: str) -> bool:
-        """Return True if the group should be online on another node."""
         view = self._context.view
         assignment = view.assignments.get(group)
         return (
@@ -116,7 +114,6 @@ class UnitControlTask:
         )
 
     async def _report(self, status: UnitsStatus) -> bool:
-        """Write the report to the store. Return False if the write must be retried."""
         context = self._context
         known = context.view.units.get(context.node)
         if (known.record if known is not None else None) == status or (known is None and not status.units):
@@ -125,7 +122,6 @@ class UnitControlTask:
 
 
 async def _runs_outside(unit: str, form: UnitAnalysis, *, runs: bool) -> bool:
-    """Return True if the unit, or a unit that belongs to it, runs although the cluster has not started it."""
     if permission_path(unit).exists():
         return False
     return runs or bool([one for one in form.members if one != unit and (await systemd.unit_status(one)).runs])

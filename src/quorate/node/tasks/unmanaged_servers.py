@@ -37,21 +37,21 @@ from quorate.wire.lease_page import LeaseReader
 CHECK_INTERVAL_S: Final = 1.0
 IDLE_INTERVAL_S: Final = 60.0
 PAUSE_S: Final = 0.1
-"""The minimum interval between searches. A server counts only if two in a row find it, which excludes `postgres -V`."""
+"""The minimum interval between searches. Only a server found twice in a row counts, unlike a brief `postgres -V`."""
 GRACE_S: Final = 3.0
-"""The grace period for a clean stop. It is shorter than the time that a start waits before the group fails over."""
+"""Seconds before SIGKILL. Shorter than a resource's start waits for the server to exit before the group fails over."""
 RECHECK_S: Final = 10.0
-"""After a maintenance, the owner gets this time to report that its virtual machine was moved by hand."""
+"""Seconds after maintenance in which a group's owner can report that its virtual machine was migrated manually."""
 REPORT_STOPPED_S: Final = 600.0
 SEARCH_TIMEOUT_S: Final = 5.0
 """The timeout of a search. A hung search delays those for other types once, by this time."""
 JOIN_TIMEOUT_S: Final = 20.0
-"""For this long after its start, the daemon acts neither on the saved list nor on the lack of a first lease."""
+"""Seconds after startup in which the daemon stops no server based on its saved list or a missing first lease."""
 _DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
 
 
 class WatchedServer(Value, frozen=True, kw_only=True):
-    """What this node last knew about a resource whose server it searches for."""
+    """The saved details of a resource whose server (a database or VM) must not run outside the cluster's control."""
 
     name: str
     key: ServerKey
@@ -61,12 +61,15 @@ class WatchedServer(Value, frozen=True, kw_only=True):
     """The identity of the database. Empty before the cluster has adopted or created one."""
 
     def has_data_of(self, found: FoundServer) -> bool:
-        """Return False if the server has a database that is not, or not yet, that of the resource."""
+        """Return False if the running server `found` has a database other than the one that this resource manages."""
         return found.data is None or found.data == self.data != ""
 
 
 class UnmanagedServerTask:
-    """Searches for unmanaged servers every second. `sentinel` is the PID of this node's sentinel."""
+    """Stops or reports database servers and VMs that were started outside the cluster.
+
+    `sentinel` is the PID of this node's sentinel.
+    """
 
     def __init__(self, context: NodeContext, sentinel: int, search_timeout_s: float = SEARCH_TIMEOUT_S) -> None:
         self._context = context
@@ -84,7 +87,7 @@ class UnmanagedServerTask:
         self._stopped: dict[str, tuple[float, UnmanagedServer]] = {}
 
     async def load(self) -> None:
-        """Read the list of servers from the disk, if that is possible."""
+        """Load the saved list of servers to watch for. A missing or unreadable file is ignored."""
         file = self._context.file_paths.watched_servers
         with contextlib.suppress(OSError, CorruptData, DiskNotResponding):
             self._watches = self._watches or decode(
@@ -103,7 +106,7 @@ class UnmanagedServerTask:
                         await self.wake.wait()
 
     async def step(self, now_s: float) -> bool:
-        """Search once, and act on the result. Return True if the next search must follow immediately."""
+        """Search once for unmanaged servers, and stop or report them. Return True to search again immediately."""
         if (watches := self._current_watches()) != self._watches:
             self._watches = watches
             self._must_save.set()
@@ -149,7 +152,7 @@ class UnmanagedServerTask:
     def _handle(
         self, resource: str, watch: WatchedServer, found: FoundServer, now_s: float, lease: LeaseState
     ) -> UnmanagedServer | None:
-        """Stop a server if that is allowed. Return it for the report, unless it may be the cluster's own."""
+        """Stop an unmanaged server if allowed. Return its status entry, or None if the cluster may have started it."""
         action: Action = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
         if watch.key.type == MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
@@ -227,7 +230,7 @@ class UnmanagedServerTask:
                 self._must_save.clear()
 
     async def publish(self) -> None:
-        """Keep this node's report in the store up to date. Never returns."""
+        """Keep this node's status record about unmanaged servers up to date in the store. Never returns."""
         context = self._context
         while True:
             await self._must_report.wait()
@@ -238,7 +241,7 @@ class UnmanagedServerTask:
                     await write_status(context, "servers", context.view.servers.get(context.node), status)
 
     def problems(self) -> list[Problem]:
-        """Return the problems that the store does not show yet."""
+        """Return the problems with unmanaged servers on this node that are not yet published in the store."""
         context, name = self._context, self._context.own_spec().name
         is_up = context.node in context.view.authority.up()
         shown = server_problems(servers_report(context.view, context.node), name) if is_up else []

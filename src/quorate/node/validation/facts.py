@@ -37,7 +37,6 @@ PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 DNS_TIMEOUT_S: Final = 3.0
 """The timeout for resolving a host name. A DNS server may not respond."""
 DUPLICATE_TIMEOUT_MS: Final = 500
-"""The timeout of duplicate address detection."""
 _CLOCK_ERROR: Final = 5
 """TIME_ERROR: what ntp_adjtime(3) returns if the clock is not synchronized."""
 _TIMEX_BYTES: Final = 512
@@ -45,7 +44,7 @@ _TIMEX_BYTES: Final = 512
 
 
 async def collect_facts(file_paths: FilePaths) -> MachineFacts:
-    """Collect this machine's facts. This takes about half a second."""
+    """Collect this machine's software versions, clock state, names and addresses. Takes about half a second."""
     host_name = socket.gethostname()
     addresses, resolved, facts = await asyncio.gather(
         _own_addresses(), resolve([host_name]), in_thread(_read_facts, file_paths, host_name)
@@ -55,7 +54,6 @@ async def collect_facts(file_paths: FilePaths) -> MachineFacts:
 
 
 def _read_facts(file_paths: FilePaths, host_name: str) -> MachineFacts:
-    """Return the facts that come from this machine's files and programs."""
     from importlib import metadata  # it imports 30 modules, which the daemon rarely needs
 
     etcd, problems = _software(file_paths)
@@ -103,7 +101,6 @@ def _cluster(file_paths: FilePaths) -> str:
 
 
 def _software(file_paths: FilePaths) -> tuple[str, tuple[Problem, ...]]:
-    """Return the release of etcd, and the problems of the software."""
     try:
         settings = load(file_paths.settings)
     except Refused as refused:
@@ -133,7 +130,7 @@ def reachable_addresses() -> list[str]:
 
 
 def reachable_cidrs() -> tuple[str, ...]:
-    """Return the same addresses as `reachable_addresses`, each with its prefix length."""
+    """Return this machine's externally reachable addresses in CIDR notation."""
     return tuple(f"{one.address}/{one.prefix_length}" for _, one in _reachable())
 
 
@@ -155,7 +152,6 @@ def mtu_by_address() -> dict[str, int]:
 
 
 async def _own_addresses() -> tuple[MachineAddress, ...]:
-    """Return the addresses at which other machines could reach this one."""
     neighbours = Neighbours(ignores_probes=True)
     try:
         return tuple(await asyncio.gather(*(_address(neighbours, link, one) for link, one in _reachable())))

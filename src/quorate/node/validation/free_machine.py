@@ -33,9 +33,9 @@ def used_ports(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, .
 
 
 async def storage_problems(path: str) -> tuple[Problem, ...]:
-    """Return why a shared directory or disk cannot be quorum storage: no locks, or no reservations.
+    """Check that a shared directory supports locks, or a shared disk reservations, as quorum storage requires.
 
-    A directory briefly gets a small file. A disk is not modified.
+    Return the problems found. A small temporary file is created in a directory; a disk is not modified.
     """
     kind: StorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
     return await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)

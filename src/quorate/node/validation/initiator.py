@@ -1,4 +1,4 @@
-"""Have several machines measure themselves and the networks between them (`quorate validate HOST...`)."""
+"""Coordinate the checks of several machines and the networks between them (`quorate validate HOST...`)."""
 
 from __future__ import annotations
 
@@ -45,12 +45,11 @@ async def measure_machines(
     reserves: bool = False,
     cluster: RunningCluster | None = None,
 ) -> Measurements:
-    """Measure machines that belong to no cluster yet.
+    """Run the validation tests on machines that are not in a cluster yet, and return the measurements.
 
-    `openings` opens the session with each machine. `report` receives the progress. `storage` has the shared directories
-    and disks that all machines must check. With `reserves`, they also test reservations on the shared disks that none
-    of them uses. Machines that want to join a running cluster are measured together with its nodes, and this node holds
-    the locks in the shared directories.
+    `openings` opens the session with each machine, and `report` is the progress callback. `storage` lists the shared
+    directories and disks to check. With `reserves`, SCSI reservations are tested on unused shared disks. If `cluster`
+    is given, its nodes take part in the tests, and this node holds the test locks in the shared directories.
     """
     nodes = cluster.nodes if cluster is not None else {}
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)
@@ -115,8 +114,7 @@ async def _measure_paths(
 ) -> tuple[Measurements, JoiningResponse | None]:
     """Have the machines probe each other, and test the locks and reservations of shared storage.
 
-    Return the resolved host names, the paths and the storage results, and the response of the cluster that they want to
-    join.
+    Return the measurements, and the response of the running cluster, if there is one.
     """
     free = {name: machine for name, machine in machines.items() if not machine.facts.cluster}
     facts = {name: machine.facts for name, machine in free.items()} | (cluster.nodes if cluster is not None else {})
@@ -159,7 +157,6 @@ def _target(
     settings: Settings,
     cluster: RunningCluster | None,
 ) -> Target:
-    """Return the addresses and ports at which to probe a machine."""
     addresses = {network: addresses[name] for network, addresses in networks.items() if name in addresses}
     if cluster is not None and name in cluster.nodes:
         return cluster.target(name, addresses, settings)
@@ -174,7 +171,6 @@ def _target(
 def _paths(
     names: Sequence[str], plan: ProbePlan, sent: Mapping[str, SentProbes], heard: Mapping[str, HeardProbes]
 ) -> list[MeasuredPath]:
-    """Combine what the senders and the receivers know about each path."""
     arrived = {
         (names[probe.sender], receiver, probe.network): (probe.small, probe.large)
         for receiver, probes in heard.items()

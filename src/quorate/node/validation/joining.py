@@ -1,4 +1,4 @@
-"""Describe a running cluster to machines that want to join it, so that they are measured together with its nodes.
+"""Validate machines that want to join a running cluster together with its existing nodes.
 
 The nodes need no SSH. They respond through the API, and their sentinels reply to probes on the heartbeat port.
 """
@@ -24,13 +24,13 @@ HEARTBEAT_ROLES: Final = ("cluster", "both")
 
 
 class RunningCluster(LocalValue, dict=True):
-    """A cluster that machines want to join, as one of its nodes describes it."""
+    """The existing cluster against which prospective nodes are validated."""
 
     status: ClusterStatus
     report: ValidationReport
-    """The validation of the nodes."""
+    """The validation report of the existing nodes."""
     permit: str
-    """The permit that makes the sentinels reply to probes, in hexadecimal."""
+    """The hex token that authorizes probe packets, so that the nodes' sentinels reply to them."""
     send: Callable[[JoiningCheck], JoiningResponse]
     """Sends the request to the cluster. It blocks, and raises the client's errors."""
 
@@ -52,9 +52,9 @@ class RunningCluster(LocalValue, dict=True):
         }
 
     def target(self, name: str, addresses: Mapping[str, str], settings: Settings) -> Target:
-        """Return the addresses and ports at which to probe a node.
+        """Return the addresses and ports at which to probe an existing node.
 
-        New machines cannot reach its etcd before joining.
+        Its etcd ports are closed to non-members.
         """
         api_port = next(node.api_port for node in self.status.nodes if node.name == name)
         return Target(
@@ -66,12 +66,11 @@ class RunningCluster(LocalValue, dict=True):
         )
 
     async def check(self, plan: ProbePlan, machines: Mapping[str, MachineFacts]) -> JoiningResponse:
-        """Have the nodes probe these machines, and check whether the cluster would accept them."""
+        """Have the cluster's nodes probe the prospective nodes, and check whether it would admit them."""
         requests = {name: self._request(facts) for name, facts in machines.items()}
         return await in_thread(self.send, JoiningCheck(plan=plan, machines=requests))
 
     def _request(self, facts: MachineFacts) -> EnrolmentRequest:
-        """Return the request with which a machine would join. Its name in the cluster is its host name."""
         return EnrolmentRequest(
             secret="",
             certificate_request="",
@@ -90,7 +89,7 @@ class RunningCluster(LocalValue, dict=True):
     def with_nodes(
         self, measured: Measurements, joining: Iterable[str], response: JoiningResponse | None
     ) -> Measurements:
-        """Return the measurements of machines that want to join, together with those of the nodes."""
+        """Merge the measurements of the prospective nodes with those of the cluster's existing nodes."""
         known = {machine.name: machine for machine in self.report.machines}
         refusals = response.refusals if response is not None else {}
         names = {name: one.names for name, one in response.sent.items()} if response is not None else {}
@@ -108,7 +107,6 @@ class RunningCluster(LocalValue, dict=True):
 
 
 def _address_in(prefixes: Iterable[str], facts: MachineFacts) -> str:
-    """Return the machine's address in one of these subnets, with its prefix length. Return "" if it has none."""
     for one in facts.addresses:
         interface = f"{one.address}/{one.prefix_length}"
         if str(ipaddress.ip_interface(interface).network) in prefixes:

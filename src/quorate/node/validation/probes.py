@@ -52,7 +52,7 @@ class ProbeListener:
         self._open: list[asyncio.DatagramTransport | asyncio.Server] = []
 
     async def start(self) -> None:
-        """Listen at all own addresses. A port that another program uses stays closed, and so counts as blocked."""
+        """Listen on all local addresses. A port that another program uses is skipped, and so is reported as blocked."""
         loop, plan, own = asyncio.get_running_loop(), self._plan, self._plan.machines[self._plan.own]
         for address in own.addresses.values():
             with contextlib.suppress(OSError):
@@ -88,8 +88,6 @@ class ProbeListener:
 
 
 class _Receiver(asyncio.DatagramProtocol):
-    """Counts and echoes the packets that arrive at one address."""
-
     def __init__(self, secret: bytes, heard: Counter[tuple[int, int, bool]]) -> None:
         self._secret, self._heard = secret, heard
 
@@ -133,7 +131,6 @@ async def send_probes(plan: ProbePlan, mtu_of: Mapping[str, int]) -> SentProbes:
 
 
 async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of: Mapping[str, int]) -> SentProbe:
-    """Send packets to one machine over one network, and connect to its ports."""
     target = plan.machines[receiver]
     address, permit = target.addresses[network], bytes.fromhex(target.permit)
     size = min(mtu_of.get(own, 0), MAX_PACKET_BYTES)
@@ -205,7 +202,6 @@ def _refuse_fragments(sock: socket.socket) -> None:
 
 
 async def _is_blocked(own: str, address: str, port: int) -> bool:
-    """Return True if this machine cannot connect to a TCP port."""
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             _, writer = await asyncio.open_connection(address, port, local_addr=(own, 0))

@@ -89,7 +89,7 @@ def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
 
 
 async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Connect to the waiting machine, and return once all machines have connected. Raises Refused."""
+    """Connect to the machine that started the validation, and wait until all others have too. Raises Refused."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False

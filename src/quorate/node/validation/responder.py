@@ -21,14 +21,13 @@ from quorate.schema.probes import ProbePlan
 from quorate.schema.validation import MachineFacts
 
 IDLE_TIMEOUT_S: Final = 60.0
-"""This machine stops listening if the initiator is silent for this long."""
+"""The responder stops listening if the initiating machine sends nothing for this long."""
 
 
 async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineFacts:
-    """Collect this machine's facts.
+    """Collect this machine's facts for `quorate validate`.
 
-    If no node runs here, also test its ports and its disk's speed. `storage` has the shared directories and disks to
-    check as quorum storage.
+    If it is not a node yet, also test its ports, its fsync latency, and the shared directories and disks in `storage`.
     """
     facts = await collect_facts(file_paths)
     if facts.cluster:
@@ -63,7 +62,7 @@ async def respond_on_pipes(file_paths: FilePaths, storage: Iterable[str], source
 async def respond(
     file_paths: FilePaths, storage: Iterable[str], lines: asyncio.StreamReader, write: Callable[[bytes], None]
 ) -> None:
-    """Take part in a validation. `lines` has the initiator's messages, and `write` sends the responses."""
+    """Run the responder side of `quorate validate`: read requests from `lines`, and send responses with `write`."""
 
     def send(value: Value) -> None:
         write(encode(value) + b"\n")

@@ -32,7 +32,7 @@ class ValidationSession:
         writer: asyncio.StreamWriter,
         process: asyncio.subprocess.Process | None = None,
     ) -> None:
-        """Use these streams. `process` is the command to which they belong, if there is one."""
+        """Wrap the streams to a responder. `process` is the subprocess that owns them, if any."""
         self._reader, self._writer, self._process = reader, writer, process
 
     async def receive(self, kind: type[V]) -> V:
@@ -58,13 +58,13 @@ class ValidationSession:
         return await self.receive(kind)
 
     async def begin(self) -> None:
-        """Notify a machine that has waited for the others that the validation starts."""
+        """Notify the remote machine that all participants have connected, and the validation starts."""
         with contextlib.suppress(OSError):
             self._writer.write(b"\n")
             await self._writer.drain()
 
     async def close(self) -> None:
-        """Close the session, which makes the command on the machine exit."""
+        """Close the session, which makes the remote `quorate validate` process exit."""
         self._writer.close()
         if self._process is not None:
             with contextlib.suppress(TimeoutError):

@@ -26,7 +26,7 @@ _KEY_BITS: Final = 56
 
 
 def open_unused(disk: str) -> Disk:
-    """Open a disk that nothing on this machine uses. Raises OSError."""
+    """Open a disk exclusively. Raises OSError, also if anything else on this machine uses it."""
     return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S, exclusive=True)
 
 
@@ -36,7 +36,7 @@ def open_for_reading(disk: str) -> Disk:
 
 
 def disk_uses(paths: Iterable[str]) -> dict[str, str]:
-    """Return why each disk among these paths is in use, or "". Directories are omitted."""
+    """Map each block device in `paths` to the reason why it is in use, or to "" if it is unused."""
     return {path: disk_use(path) for path in paths if Path(path).is_block_device()}
 
 
@@ -56,7 +56,7 @@ def disk_use(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
 
 
 def reservation_keys(paths: Iterable[str]) -> dict[str, str]:
-    """Return the reservation key of each disk among these paths, as in `reservation_key`. Directories get ""."""
+    """Map each path to the SCSI reservation key that holds it, or to "" if it is unreserved or no block device."""
     return {path: reservation_key(path) if Path(path).is_block_device() else "" for path in paths}
 
 
@@ -71,7 +71,7 @@ def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_for_readi
 
 
 class ReservationTest:
-    """Reserves unused disks, or tries to reserve them while another machine holds the reservation."""
+    """Tests SCSI-3 persistent reservations: one machine reserves each unused disk, and the others must be refused."""
 
     def __init__(
         self, disks: Iterable[str], secret: str, own: int, open_disk: Callable[[str], Disk] = open_unused
@@ -85,11 +85,11 @@ class ReservationTest:
                 self._open[disk] = open_disk(disk)
 
     def hold(self) -> dict[str, ReservationTrial]:
-        """Reserve the disks. Return the disks that this machine has reserved."""
+        """Reserve the disks for the test. Return the outcome for each disk that was reserved."""
         return self._for_each(self._hold)
 
     def attempt(self) -> dict[str, ReservationTrial]:
-        """Try to reserve the disks that the first machine holds, and return the outcome for each."""
+        """Try to reserve the disks that another machine has reserved for the test. Return the outcome for each."""
         return self._for_each(self._attempt)
 
     def close(self) -> None:

@@ -19,15 +19,15 @@ FILE_PREFIX: Final = ".quorate-validation-"
 
 
 class LockTest:
-    """Holds or tries to take the lock in each shared directory. Other paths, such as disks, are skipped."""
+    """Tests file locking in shared directories: one machine holds a lock, and the others must be refused."""
 
     def __init__(self, storage: Iterable[str], secret: str) -> None:
-        """All machines of one validation have the same `secret`, and so use the same file."""
+        """Derive the lock file's name from `secret`, which all machines of one validation share."""
         self._files = {path: Path(path) / f"{FILE_PREFIX}{secret[:8]}" for path in storage}
         self._held: list[int] = []
 
     def hold(self) -> None:
-        """Take the locks. A directory that this machine cannot write is skipped; another check reports it."""
+        """Lock a test file in each shared directory. Unwritable directories are skipped; another check reports them."""
         for file in self._files.values():
             with contextlib.suppress(OSError):
                 descriptor = os.open(file, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)

@@ -43,11 +43,11 @@ class WitnessDirectory(LocalValue):
 
     @property
     def seen_log(self) -> Path:
-        """The file with the etcd member's newest log position. It is outside the member's data directory."""
+        """The file with the etcd member's last WAL position, kept outside its data to detect rollbacks."""
         return self.path / "seen-log.json"
 
     def read_record(self) -> WitnessRecord:
-        """Read the cluster's record. Raises Refused if it is corrupt."""
+        """Read this witness host's saved settings for the cluster. Raises Refused if the file is corrupt."""
         try:
             return decode(self.record_path.read_bytes(), WitnessRecord, str(self.record_path))
         except (OSError, CorruptData) as problem:
@@ -57,7 +57,7 @@ class WitnessDirectory(LocalValue):
             ) from problem
 
     def write_record(self, record: WitnessRecord) -> None:
-        """Write the record of the cluster. Raises OSError."""
+        """Write this witness host's settings for the cluster. Raises OSError."""
         write_file(self.record_path, encode(record))
 
     def write_keys(self, response: WitnessKeys) -> None:
@@ -107,7 +107,7 @@ def witness_directories(file_paths: FilePaths) -> tuple[WitnessDirectory, ...]:
 
 
 def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessRecord]:
-    """Return every readable record. Corrupt ones are skipped, so that they do not affect other clusters."""
+    """Return this witness host's saved settings for each cluster, skipping corrupt files."""
     found: dict[WitnessDirectory, WitnessRecord] = {}
     for directory in witness_directories(file_paths):
         with contextlib.suppress(Refused):
@@ -116,9 +116,9 @@ def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessReco
 
 
 def find_directory(file_paths: FilePaths, cluster: str) -> WitnessDirectory:
-    """Return the directory of the cluster with this name or ID. Raises Refused if there is none.
+    """Return the witness host's directory for the cluster with this name or ID. Raises Refused if there is none.
 
-    If the cluster's record is corrupt, only its ID works.
+    If the cluster's settings file is corrupt, only the ID matches.
     """
     records = witness_records(file_paths)
     names = {
@@ -141,7 +141,7 @@ def archive_directory(directory: WitnessDirectory) -> Path:
         number += 1
     directory.record_path.rename(
         directory.record_path.with_suffix(".left")
-    )  # first: only a directory with a record counts
+    )  # first, because a directory without a record is ignored
     directory.path.rename(kept)
     fsync_directory(kept)
     fsync_directory(kept.parent)

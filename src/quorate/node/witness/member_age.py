@@ -34,7 +34,7 @@ WRITE_DELAY_S: Final = 1.0
 
 
 class WitnessMemberAge:
-    """Compares the log of a witness host's etcd member with what the nodes have seen of it."""
+    """Detects a rolled-back disk on a witness host, by comparing its etcd WAL position with the nodes' records."""
 
     def __init__(self, directory: WitnessDirectory) -> None:
         self._pki = directory.pki
@@ -42,9 +42,9 @@ class WitnessMemberAge:
         self._seen = SeenWitnessLog(directory.seen_log)
 
     async def may_start(self, own: MemberLog, nodes: tuple[WitnessedNode, ...], waited_s: float) -> StartDecision:
-        """Query all nodes, and decide whether the member may start with the log on its disk.
+        """Query all nodes, and decide whether the witness's etcd member may start with the WAL position `own`.
 
-        `waited_s` is the time since a node first needed the member.
+        `waited_s` is the time since a node first tried to reach the member.
         """
         older = detect_local_rollback(own, await self._seen.newest(own, note=False), QUORUM_VOTER)
         if older is not None:
@@ -55,9 +55,9 @@ class WitnessMemberAge:
     async def report_regularly(
         self, endpoint: str, nodes: Callable[[], tuple[WitnessedNode, ...]], stop: Callable[[], None]
     ) -> None:
-        """Report the log position of the running member to the nodes every few seconds. Never returns.
+        """Report the etcd member's WAL position to the nodes every few seconds. Never returns.
 
-        `stop` is called if the member must not run any more.
+        `stop` is called if a rollback is detected and the member must stop.
         """
         async with EtcdClient([endpoint], tls=tls_context(self._pki)) as own:
             while True:
@@ -72,7 +72,7 @@ class WitnessMemberAge:
                     stop()
 
     async def report(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, has_leader: bool) -> bool:
-        """Report the running member's log position to all nodes. Return False if the member must not run.
+        """Report the etcd member's WAL position to all nodes. Return False if it was rolled back and must stop.
 
         A virtual machine can be rolled back while the member runs. Once the member has a leader (`has_leader`), it is
         too late to stop it.
@@ -82,7 +82,7 @@ class WitnessMemberAge:
         return reason_to_stop(log, heard, len(nodes) + 1, led=has_leader) is None
 
     async def _query_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
-        """Send the log position to all nodes. Return what the responding ones have seen, as if from heartbeats."""
+        """Send the WAL position to all nodes, and return the positions that they recorded, as simulated heartbeats."""
         responses = await asyncio.gather(*(self._query(node, log, in_use=in_use) for node in nodes))
         return [
             Heard(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=response)
@@ -91,7 +91,6 @@ class WitnessMemberAge:
         ]
 
     async def _query(self, node: WitnessedNode, log: MemberLog, *, in_use: bool) -> MemberLog | None:
-        """Return the newest log position that the node has seen, or None if it does not respond."""
         body = encode(WitnessLog(member=log.member, last_entry=log.last_entry, in_use=in_use))
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_S):

@@ -79,10 +79,10 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
 
 
 async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool]:
-    """Return for each responding node whether it lists an etcd member of this witness host.
+    """Return for each reachable node whether its etcd member list includes this witness host.
 
-    The member itself is queried too, under the name "". A single node may have a stale member list, but a majority of
-    the nodes knows every vote that was granted.
+    The witness's member is queried too, under the name "". A single node may have a stale list, but a majority knows
+    every vote that was granted.
     """
     record = directory.read_record()
     own = f"https://{record.address}:{record.peer_port}"

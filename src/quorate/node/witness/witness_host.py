@@ -74,16 +74,16 @@ from quorate.runtime.tasks import first_of, start_supervised, start_task
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
-"""Seconds between checks whether a node lists a member for this witness host.
+"""Seconds between checks whether the cluster has added an etcd member for this witness host.
 
-After a member has exited, the status server runs for the same time."""
+Also the pause before a member that has exited is restarted."""
 REFRESH_INTERVAL_S: Final = 10.0
 """Seconds between refreshes of the nodes' addresses."""
 STOP_TIMEOUT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a member."""
 LOCK_TIMEOUT_S: Final = 2.0
 QUERY_INTERVAL_S: Final = 0.2
-"""Seconds between queries to the nodes whether a member's disk is current."""
+"""Seconds between queries to the nodes whether the etcd member's disk was rolled back."""
 
 
 class WitnessedCluster:
@@ -97,13 +97,13 @@ class WitnessedCluster:
         self._tls = MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem")
         self._last_logged = ""
         self._restart = asyncio.Event()
-        """Set if the work must restart: the keys have changed, or the disk was rolled back."""
+        """Set to restart the etcd member: the certificates have changed, or the disk was rolled back."""
         self._age = WitnessMemberAge(directory)
         self._needed_at = 0.0
         """When a node first tried to reach the member that is not running; 0.0 if none has."""
 
     async def run(self) -> None:
-        """Run the member or the status server, restarting as needed, until the task is cancelled."""
+        """Run the witness's etcd member, or a status server in its place while it cannot run, until cancelled."""
         while True:
             await first_of(self._restart.wait(), self._work())
             self._restart.clear()
@@ -161,7 +161,7 @@ class WitnessedCluster:
     async def _serve_until_change(
         self, peers: PeerClient, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
     ) -> None:
-        """Serve why the listed members do not run, until the decision changes or other members are listed."""
+        """Run the status server in place of the etcd member, until the decision or the nodes' member lists change."""
         meant = {member.id for member in self._own_members(listed)}
         async with self._status_server(reported_state, meant):
             while True:
@@ -174,8 +174,6 @@ class WitnessedCluster:
         if text != self._last_logged:
             log(f"{self._record.cluster_name}: {text}", "witness")
         self._last_logged = text
-
-    # ---------------------------------------------------------------- what nodes list
 
     async def _listed(self, peers: PeerClient) -> list[tuple[Member, ...]]:
         urls = [f"https://{node.fabric_address}:{node.peer_port}" for node in self._record.nodes]
@@ -193,11 +191,8 @@ class WitnessedCluster:
         found = next((m for m in members if url in m.peerURLs), None)
         return ListedMember(found.id, bool(found.name), found.isLearner) if found is not None else None
 
-    # ---------------------------------------------------------------- the member
-
     @property
     def _own_endpoint(self) -> str:
-        """The URL at which only this machine reaches the member."""
         return f"https://127.0.0.1:{self._record.peer_port + 1}"
 
     async def _may_vote(self, member: int) -> bool:
@@ -237,7 +232,6 @@ class WitnessedCluster:
                         await asyncio.sleep(QUERY_INTERVAL_S)
 
     async def _run_member(self, peers: PeerClient, member: int, listed: tuple[Member, ...]) -> None:
-        """Run the etcd member until it exits or the task is cancelled."""
         binary = etcd_binary(self._etcd)
         version = await in_thread(version_of, binary)
         for problem in version_change_problems(self._record.etcd, self._record.name, version):
@@ -277,8 +271,6 @@ class WitnessedCluster:
             election_ms=round(timings.store_election_s * 1000),
             tls=self._tls,
         )
-
-    # ---------------------------------------------------------------- requests
 
     @contextlib.asynccontextmanager
     async def _status_server(self, reported_state: str, meant: Iterable[int] = ()) -> AsyncIterator[None]:
@@ -325,10 +317,8 @@ class WitnessedCluster:
     def _node_addresses(self) -> set[str]:
         return {address for node in self._record.nodes for address in (node.fabric_address, *node.addresses.values())}
 
-    # ---------------------------------------------------------------- node addresses and keys
-
     async def _maintain_routes(self, routes: WitnessRoutes) -> None:
-        """Keep the routes to the nodes working, and read the nodes' addresses and new keys regularly."""
+        """Maintain the routes to the nodes, and periodically refresh their addresses and the certificates."""
         loop = asyncio.get_running_loop()
         refresh_at, renew_at = loop.time() + CHECK_INTERVAL_S, loop.time()
         async with EtcdClient([self._own_endpoint], tls=tls_context(self._directory.pki)) as own:
@@ -358,7 +348,7 @@ class WitnessedCluster:
         return response.under_way
 
     async def _refresh_record(self, own: EtcdClient) -> None:
-        """Save the nodes' addresses, and the profile and versions for the member's next start."""
+        """Save the nodes' addresses, the timing profile and the etcd versions for the etcd member's next start."""
         prefix = key_prefix(self._record.cluster_id)
         of_nodes, of_cluster = prefix + keys.SPEC_NODE, (prefix + keys.SPEC_CLUSTER).encode()
         request = RangeRequest(key=of_nodes.encode(), range_end=range_end(of_nodes), serializable=True)
@@ -408,7 +398,6 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
 
 
 def _update_tasks(file_paths: FilePaths, etcd: str, running: dict[str, asyncio.Task[None]]) -> None:
-    """Start a task for each new cluster, and cancel the tasks of clusters that this machine has left."""
     directories = {directory.path.name: directory for directory in witness_directories(file_paths)}
     for name, task in list(running.items()):
         if task.done():
@@ -421,7 +410,6 @@ def _update_tasks(file_paths: FilePaths, etcd: str, running: dict[str, asyncio.T
 
 
 async def _serve_cluster(directory: WitnessDirectory, etcd: str) -> None:
-    """Serve one cluster until the task is cancelled. After a problem, log it once and retry."""
     last_logged = ""
     while True:
         try:
@@ -435,10 +423,10 @@ async def _serve_cluster(directory: WitnessDirectory, etcd: str) -> None:
 
 
 def fetch_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKeys | None:
-    """Request the current keys from a cluster's nodes. Return the first response, or None if none responds.
+    """Request a renewed certificate and the current CAs from the nodes. Return None if none responds.
 
-    The witness host and the nodes authenticate each other by their public keys, not by a CA. So a machine that was off
-    when the CA was replaced can still request keys (decision 0151).
+    The witness host and the nodes authenticate each other by pinned public keys, not by a CA. So this works even if the
+    host was off while the CA was replaced (decision 0151).
     """
     request = pki.create_csr((directory.pki / key_names.NODE_KEY).read_bytes(), record.name).decode()
     body = WitnessKeysRequest(certificate_request=request, key_progress=record.key_progress)

@@ -34,13 +34,13 @@ RENEW_INTERVAL_S: Final = 2.0
 MIN_CACHE_TTL_S: Final = 0.2
 """The minimum TTL of the cached interfaces and addresses."""
 MAX_RELOAD_SHARE: Final = 0.05
-"""The maximum fraction of time spent refreshing that cache, which is slow with hundreds of addresses."""
+"""The maximum fraction of time spent reloading the interface cache, which is slow with hundreds of addresses."""
 
 
 class AddressTable:
-    """Adds, renews and removes the addresses of one resource host.
+    """Adds, renews and removes the virtual IPs of one resource host.
 
-    The netlink sockets are opened on first use, because most resource hosts have no address.
+    The netlink sockets are opened on first use, because most resource hosts have no virtual IP.
     """
 
     def __init__(self, guard_table: str | None) -> None:
@@ -69,7 +69,7 @@ class AddressTable:
         return list(self._cached)
 
     def routes_from(self, address: str) -> list[StaticRoute]:
-        """Return the static routes that had this source address just before the addresses were last read."""
+        """Return the cached static routes that have `address` as their source address."""
         return [route for route in self._static_routes if route.source == address]
 
     def restore(self, routes: tuple[StaticRoute, ...]) -> None:
@@ -96,7 +96,7 @@ class AddressTable:
         return address in self._cached
 
     def protect(self, address: str) -> None:
-        """Protect an address with the packet filter. Raises HoldRefused."""
+        """Add a virtual IP to the nftables filter that blocks it once the node's lease expires. Raises HoldRefused."""
         if self._guard_table is None:
             return
         try:
@@ -107,7 +107,7 @@ class AddressTable:
             raise HoldRefused(str(problem)) from problem
 
     def add(self, address: InterfaceAddress, on_loss: Callable[[str], object]) -> None:
-        """Add an address to its interface, and monitor it. Raises OSError."""
+        """Add a virtual IP to its interface. `on_loss` is called if it or the link is lost. Raises OSError."""
         if self._change_socket is None:
             self._change_socket = NetworkChangeSocket(self._handle_change)
             asyncio.get_running_loop().add_reader(self._change_socket.fileno(), self._change_socket.read)
@@ -144,7 +144,7 @@ class AddressTable:
                     self._routes().add_address(address, self._lifetime_s)
 
     def close(self) -> None:
-        """Close all sockets."""
+        """Close the netlink, ARP/NDP and nftables sockets."""
         self.neighbours.close()
         if self._change_socket is not None:
             asyncio.get_running_loop().remove_reader(self._change_socket.fileno())

@@ -36,15 +36,13 @@ from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, Hol
 from quorate.wire.handles import AddressHandle
 
 ANNOUNCE_INTERVAL_S: Final = 60.0
-"""The interval between announcements. A neighbor may have learned a wrong MAC address without any sign here."""
+"""The interval between gratuitous ARP/NDP announcements. A neighbor may have silently learned a wrong MAC address."""
 RESTORE_DELAY_S: Final = 0.1
 """The delay before each attempt to re-add an address. It lets a network manager finish its own changes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Watch:
-    """How to restore an address that the resource has added."""
-
     on_loss: Callable[[str], None]
     wait_s: float
     has_own_address: bool
@@ -68,7 +66,7 @@ class HostedAddresses(Addresses):
         on_wait: Callable[[bool], None] = lambda _: None,
         outages: OutageDetector | None = None,
     ) -> None:
-        """`on_wait` is called with whether any address is waiting to be re-added, whenever that may have changed."""
+        """`on_wait(True)` is called while a lost virtual IP is waiting to be re-added, `on_wait(False)` afterwards."""
         self._on_wait = on_wait
         self._outages = outages or OutageDetector()
         self._resource_id = resource_id
@@ -77,7 +75,8 @@ class HostedAddresses(Addresses):
         self._lease_is_valid = lease_is_valid
         self._log = log
         self._registered: dict[ServiceAddress, AddressHandle] = {}
-        """Each handle has the interface's current index, which changes if the interface is recreated."""
+        """The virtual IPs registered with the sentinel, with their interface's index, which changes if it is
+        recreated."""
         self._watches: dict[ServiceAddress, _Watch] = {}
         self._restorations: dict[ServiceAddress, asyncio.Task[None]] = {}
         self._announcements: dict[ServiceAddress, asyncio.Task[None]] = {}
@@ -191,8 +190,6 @@ class HostedAddresses(Addresses):
         index = self._registered.get(address, address).interface_index
         return InterfaceAddress(index, address.address, address.prefix_length)
 
-    # ---------------------------------------------------------------- transient faults
-
     def _save_routes(self, address: ServiceAddress) -> None:
         is_watched = address in self._watches and address not in self._restorations
         if is_watched and self._address_table.is_present(self._on_interface(address)):
@@ -228,7 +225,7 @@ class HostedAddresses(Addresses):
         self._on_wait(bool(self._restorations))
 
     async def _add_again(self, address: ServiceAddress, watch: _Watch) -> str:
-        """Re-add an address to the interface with the same name. Return why that is not possible now, or ""."""
+        """Re-add a virtual IP to the interface with the same name. Return "" on success, or else the error text."""
         name = address.interface_name
         try:
             link = next((link for link in self._address_table.links() if link.name == name), None)
@@ -251,11 +248,8 @@ class HostedAddresses(Addresses):
         return ""
 
     def _in_subnet(self, address: ServiceAddress, interface_index: int) -> list[InterfaceAddress]:
-        """Return an interface's addresses whose subnet contains this address, in the kernel's order."""
         found = (one for one in self._address_table.addresses() if one.interface_index == interface_index)
         return [one for one in found if _shares_subnet(address.address, one)]
-
-    # ---------------------------------------------------------------- interfaces and neighbors
 
     def _own_addresses(
         self, links: dict[int, Link], address: str, prefix_length: int, network: str
@@ -295,5 +289,4 @@ def _cancel(tasks: dict[ServiceAddress, asyncio.Task[None]], address: ServiceAdd
 
 
 def _shares_subnet(address: str, own: InterfaceAddress) -> bool:
-    """Return True if an address is in the subnet of one of this node's addresses."""
     return ipaddress.ip_address(address) in ipaddress.ip_network((own.address, own.prefix_length), strict=False)

@@ -1,7 +1,7 @@
-"""Derives a resource's CA from a key that all nodes share (decision 0225).
+"""Derive a resource's certificate authority (CA) from the heartbeat key, which all nodes share (decision 0225).
 
-That key is the heartbeat key. Only root on a node can read it. At each step of a key rotation, its file says which key
-the node uses (the first) and which it accepts (all).
+Only root on a node can read that key. During a key rotation, its file lists several: the node uses the first, and
+accepts all.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -18,7 +18,7 @@ from quorate.sdk.authority import Authority, Credentials, NoCredentials
 
 
 class DerivedCa(Authority):
-    """One node's view of a resource's CA."""
+    """A per-resource certificate authority that every node derives independently from a shared cluster key."""
 
     def __init__(self, resource_id: str, node: str, read_keys: Callable[[], bytes]) -> None:
         """`read_keys` returns the contents of the heartbeat key file, or raises OSError."""

@@ -12,7 +12,7 @@ from quorate.sdk.units import Units
 
 
 class Facilities(LocalValue):
-    """The facilities of one resource."""
+    """The APIs that the resource host provides to one resource: processes, virtual IPs, systemd units, mounts etc."""
 
     processes: Processes
     addresses: Addresses

@@ -19,7 +19,7 @@ from quorate.runtime.tasks import start_supervised, start_task
 
 INTERVAL_S: Final = 5.0
 READ_TIMEOUT_S: Final = 7 * 86_400.0
-"""Longer than any timeout. A process that is blocked on a disk cannot be killed anyway."""
+"""Effectively infinite: a process that is blocked on a disk cannot be killed anyway."""
 _WRITES_DONE: Final = (4, 11, 15)
 """The fields for completed writes, discards and flushes in a device's `stat` file (the kernel's block/stat.rst)."""
 

@@ -1,10 +1,10 @@
-"""Register with the sentinel the handles (processes and addresses) of this host's resources (design §2).
+"""Register resources' processes and virtual IPs (*handles*) with the sentinel, for self-fencing (design §2).
 
 The resource host registers a process or address before starting or adding it, and releases the handle once it is gone.
 If the sentinel does not respond, the process is not started and the address is not added.
 
-The resource host connects to the sentinel on the first request, and reconnects if the connection is lost. On a new
-connection, it first re-registers all its handles, so that a restarted sentinel knows them too.
+The resource host connects on the first request, and reconnects if the connection is lost. It then re-registers all
+handles, so that a restarted sentinel knows them too.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ T = TypeVar("T")
 
 
 class HandlesClient:
-    """Registers and releases processes and addresses with the sentinel.
+    """Registers processes and virtual IPs with the sentinel, which removes them when the node self-fences.
 
     If `path` is None, as in tests, every request is granted without a sentinel.
     """

@@ -55,7 +55,7 @@ KILL_TIMEOUT_S: Final = 2.0
 RELEASE_TIMEOUT_S: Final = 5.0
 """The timeout for the device to become free after the last unmount."""
 KILL_ROUNDS: Final = 3
-"""How many times one stop kills processes that hold a hidden reference. Their user can start new ones."""
+"""How often one unmount kills processes that keep the file system busy indirectly. Their user can start new ones."""
 MAX_NAMED: Final = 3
 """The maximum number of processes that the message of a failed stop names."""
 
@@ -73,7 +73,7 @@ class HostedMounts(Mounts):
         on_stuck: Callable[[bool], None] = lambda _: None,
         outages: OutageDetector | None = None,
     ) -> None:
-        """`on_stuck` is called on each `cut` with whether a hung disk prevents it."""
+        """`on_stuck` is called after each forced unmount, with True if a hung disk has blocked it."""
         self._on_stuck, self._outages = on_stuck, outages or OutageDetector()
         self._monitor: DiskMonitor | None = None
         self._send_request = send_request
@@ -342,7 +342,6 @@ class HostedMounts(Mounts):
 
 
 def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSystemHandle, list[Mount]]:
-    """Return a device's kernel path, its handle for the sentinel, and its mounts. Raises DeviceMissing."""
     path = file_systems.real_path(device)
     try:
         return path, _handle(path), file_systems.mounts_of(path)
@@ -359,7 +358,10 @@ async def find_source(name: str) -> str:
 
 
 async def diagnose_content(device: str, wanted: str) -> str:
-    """Describe what a disk contains instead of the expected file system, and the remedy. Return "" if it matches."""
+    """Return an error message with a remedy if `device` lacks the file system type `wanted`.
+
+    Return "" if the type matches, or if the device cannot be read.
+    """
     work = DiskExecutor(device, disk_ids.TIMEOUT_S)
     try:
         found = await work.run(partial(disk_ids.read_tag, device, "TYPE"))
@@ -405,7 +407,6 @@ def _handle(path: str) -> FileSystemHandle | NetworkFileSystemHandle:
 
 
 def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
-    """Return a message that says what keeps a file system busy, and the remedy."""
     if found := hidden_holders.list_suspects(path, number):
         more = f", and {len(found) - MAX_NAMED} more" if found[MAX_NAMED:] else ""
         return f"{path} is still in use: {', '.join(found[:MAX_NAMED])}{more}; stop each such process on this node"
@@ -438,12 +439,11 @@ def _open_mount_point(point: str) -> tuple[int, Path, bool]:
 
 
 async def _mount_on(directory: int, *args: str) -> str:
-    """Run `mount` with a directory descriptor as its target. Return the result of `_run`."""
     return await _run("mount", "--no-canonicalize", *args, f"/proc/self/fd/{directory}/.", descriptors=(directory,))
 
 
 async def _mount_via_staging(directory: int, files: tuple[int, ...], *args: str) -> str:
-    """Mount on a temporary root-owned directory, then bind-mount it to `directory`. Return the result of `_run`."""
+    """Mount on a temporary root-owned directory, then bind-mount it to `directory`. Return the error text or ""."""
     staging = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
     try:
         refusal = await _run("mount", *args, staging, descriptors=files)

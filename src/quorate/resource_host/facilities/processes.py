@@ -79,7 +79,7 @@ class HostedProgram(RunningProgram):
 
 
 class HostedSandbox(Sandbox):
-    """A sandbox in which a resource type runs programs."""
+    """A PID namespace or cgroup in which a resource type runs programs, so that they can be killed together."""
 
     def __init__(
         self, sandbox: LaunchedSandbox, call: Callable[[LaunchedSandbox, Program, int], Awaitable[CallEnd]]
@@ -311,8 +311,6 @@ class HostedProcesses(Processes):
 
 
 class _Registration:
-    """The registration of one sandbox with the sentinel."""
-
     def __init__(self, resource_id: str, handles: HandlesClient, check_lease: Callable[[], None]) -> None:
         self._resource_id = resource_id
         self._handles = handles
@@ -320,7 +318,7 @@ class _Registration:
         self._handle: Handle | None = None
 
     async def register(self, pid: int, start_time_ticks: int) -> None:
-        """Register the sandbox's init process. Raises HoldRefused."""
+        """Register the sandbox's init process with the sentinel. Raises HoldRefused."""
         await self._register(ProcessHandle(pid, start_time_ticks))
 
     async def register_cgroup(self, directory: Path) -> None:

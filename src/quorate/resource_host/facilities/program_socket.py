@@ -34,7 +34,7 @@ _CREDENTIALS: Final = struct.Struct("3i")
 
 
 class ProgramSocket:
-    """The socket through which the programs of one resource reach the cluster. `handler` handles a request."""
+    """The Unix socket on which one resource's programs send HTTP requests to the cluster."""
 
     def __init__(
         self, path: Path, handler: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]]
@@ -79,7 +79,6 @@ class ProgramSocket:
             connection.cancel()
 
     def _resume_accepting(self) -> None:
-        """Accept the next connection when the limits permit it."""
         if self._listener is None:
             return
         loop = asyncio.get_running_loop()

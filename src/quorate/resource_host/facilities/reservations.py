@@ -27,16 +27,15 @@ from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, Reservations, ReservedByOthers
 
 COMMAND_TIMEOUT_S: Final = 10.0
-"""The timeout for one command to a disk."""
 
 
 def open_data_disk(disk: str) -> Disk:
-    """Open a disk that can be reserved. Raises NotReservable and OSError."""
+    """Open a disk for SCSI-3 persistent reservation commands. Raises NotReservable and OSError."""
     return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S)
 
 
 class HostedReservations(Reservations):
-    """Reserves the disks of one resource."""
+    """Takes, checks and releases the SCSI-3 persistent reservations on one resource's disks."""
 
     def __init__(
         self,

@@ -17,9 +17,10 @@ _cached: list[Path | None] = []
 
 
 async def sandbox_parent_cgroup() -> Path | None:
-    """Return the parent cgroup for this host's `sees_machine` sandboxes. Raises CannotStart.
+    """Return the parent cgroup for sandboxes without a PID namespace, or None if they would be unsafe here.
 
-    Return None unless systemd kills that whole cgroup as soon as the sentinel, this process's parent, dies.
+    They are safe only if systemd kills that whole cgroup when the sentinel, this process's parent, dies. Raises
+    CannotStart if systemd cannot be queried.
     """
     async with _lock:
         if not _cached:

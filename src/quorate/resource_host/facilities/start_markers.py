@@ -20,11 +20,11 @@ from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.wire.host_channel import Open
 
 AgentAction = Literal["probe", "stop if found", "undo"]
-"""What an agent does about a resource that is not running in this host. *undo* calls `stop` regardless of `monitor`."""
+"""What to do with an OCF resource that this process has not started. *undo* calls `stop` regardless of `monitor`."""
 
 
 class StartMarker(Value, frozen=True):
-    """What a resource host needs to stop a resource that another host, or an earlier boot, has started."""
+    """A record on disk that an OCF resource was started, with the data needed to stop it after a crash or reboot."""
 
     spec: Open
     """The resource's spec at its start. The resource may have been changed or deleted since."""
@@ -38,9 +38,9 @@ class StartMarker(Value, frozen=True):
 
 
 class StartMarkers:
-    """The start markers of one node.
+    """Reads and writes the marker files that record which OCF resources were started here and not yet stopped.
 
-    `directory` is persistent, and `volatile_directory` is a directory that a reboot clears.
+    `directory` is persistent; `volatile_directory` is cleared by a reboot.
     """
 
     def __init__(self, directory: Path, volatile_directory: Path, host: str) -> None:
@@ -49,16 +49,16 @@ class StartMarkers:
         self._host = host
 
     def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
-        """Record that this host is starting a resource. Blocks on fsync. Raises OSError."""
+        """Write the marker file that records the start of an OCF resource. Blocks on fsync. Raises OSError."""
         marker = StartMarker(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
         _write(self._volatile_path(spec.resource_id), marker)
         create_directory(self._directory, 0o700)
         _write(self._directory / f"{spec.resource_id}{SUFFIX}", marker, durable=True)
 
     def update(self, spec: Open, live_properties: set[str]) -> None:
-        """Update what `stop` needs: the properties in `live_properties`, re-encrypted secrets, new disks.
+        """Update a resource's start marker with the spec changes that a later `stop` needs. Raises OSError.
 
-        Raises OSError.
+        These are the properties in `live_properties`, re-encrypted secrets, and whether it may use a disk.
         """
         if (marker := self.read(spec.resource_id)) is None:
             return
@@ -84,7 +84,7 @@ class StartMarkers:
         return None
 
     def left_by_dead_host(self) -> Iterator[StartMarker]:
-        """Yield the markers that a dead host of this name has left since the last boot."""
+        """Yield the start markers that a crashed predecessor of this resource host has left since the last boot."""
         renamed = 0
         with contextlib.suppress(OSError, ValueError):
             renamed = int((self._volatile_directory / f"{self._host}.pid").read_text())

@@ -22,7 +22,7 @@ class _Refusal(Value, frozen=True, kw_only=True):
 
 
 class HostedValues(StoredValues):
-    """The stored values of one resource. `send_request` sends a request to the daemon."""
+    """Reads and writes a resource's key-value data in the cluster database, through requests to the daemon."""
 
     def __init__(self, send_request: Callable[[ProgramRequest], Awaitable[ProgramAnswer]]) -> None:
         self._send_request = send_request
@@ -48,7 +48,7 @@ def _raise_for_status(response: ProgramAnswer) -> None:
 
 
 def refusal_message(response: ProgramAnswer) -> str:
-    """Return why the daemon has rejected a request."""
+    """Extract the error text from an error response of the daemon."""
     try:
         problems = decode(response.body, _Refusal, "answer").problems
     except CorruptData:

@@ -18,7 +18,7 @@ RETRY_S: Final = 1.0
 
 
 async def stop_completely(unit: str) -> None:
-    """Stop the units on a unit's stop list, and delete the list. Do nothing if there is no list.
+    """Stop the systemd units listed in the stop-list file of `unit`, verify that, and delete the file, if any.
 
     Raises OSError or SystemdFailed. A failed stop stays failed until an administrator resets the unit. If the unit had
     already crashed, systemd has run its stop commands, and their failure is then often harmless.

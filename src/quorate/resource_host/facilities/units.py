@@ -179,7 +179,6 @@ class HostedUnits(Units):
             watch.cancel()
 
     async def _watch(self, unit: str, status: UnitStatus, on_end: Callable[[str], None]) -> None:
-        """Wait until the unit is no longer running, and call `on_end` with the reason."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(None) as clean_up:
                 while status.runs:

@@ -15,9 +15,9 @@ from quorate.runtime.clock import running_time_s
 
 
 class RunningCall(LocalValue):
-    """A running call into a resource type, with its start time and deadline.
+    """A resource type's method call in progress, with its start time and deadline.
 
-    `deadline_s` is None for a pending call, which may continue as long as it reports progress.
+    `deadline_s` is None for a long operation, such as a start, which may continue as long as it reports progress.
     """
 
     resource_id: str
@@ -29,7 +29,7 @@ class RunningCall(LocalValue):
 
 
 class CallTable:
-    """The running calls of one resource host."""
+    """Tracks the running method calls into resource types, so that the watchdog thread can detect hangs."""
 
     def __init__(self) -> None:
         self._calls: dict[int, RunningCall] = {}
@@ -41,7 +41,7 @@ class CallTable:
 
     @contextmanager
     def track(self, resource_id: str, call: str, timeout_s: float, *, pending: bool = False) -> Iterator[None]:
-        """Register a call for the duration of the `with` block."""
+        """Track a method call into a resource type, with its deadline, for the duration of the `with` block."""
         now_s = running_time_s()
         number = next(self._numbers)
         self._calls[number] = RunningCall(resource_id, call, now_s, timeout_s, None if pending else now_s + timeout_s)
@@ -51,14 +51,14 @@ class CallTable:
             del self._calls[number]
 
     def mark_cancelled(self, resource_id: str) -> None:
-        """Give a resource's pending calls a deadline, because they were canceled."""
+        """Set deadlines on a resource's canceled calls, to detect one that ignores the cancellation."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is None:
                 self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
-        """Reset the deadlines of a resource's calls, unless the progress report repeats the last one."""
+        """Extend the deadlines of a resource's running calls on a progress report, unless it is a repeat."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is not None and report != call.last_report:

@@ -1,6 +1,6 @@
 """The resource host's implementation of `sdk.resource_type.Context`.
 
-`InstanceContext` delegates every call to the instance, which manages one resource, or to the resource host.
+`InstanceContext` delegates every call to the object that runs the resource, or to the resource host.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -49,7 +49,7 @@ PROGRESS_RATE_LIMIT: Final = (100, 1.0)
 
 
 class ContextHost(Protocol):
-    """The part of a resource host that a context needs."""
+    """The interface of the resource host that `InstanceContext` uses."""
 
     calls: CallTable
     secret_keys: SecretKeys
@@ -61,7 +61,7 @@ class ContextHost(Protocol):
 
 
 class ContextInstance(Protocol):
-    """The part of an instance that its resource type can reach through the context."""
+    """The interface of a running resource (`Instance`) that `InstanceContext` uses."""
 
     resource_id: str
     spec: Open
@@ -81,7 +81,7 @@ class ContextInstance(Protocol):
 
 
 class InstanceContext(Context):
-    """Implements the context that the resource type of one instance gets."""
+    """Implements the SDK's `Context`, through which a resource type's code accesses its resource and the node."""
 
     def __init__(self, instance: ContextInstance, resource_host: ContextHost, facilities: Facilities) -> None:
         self._instance = instance

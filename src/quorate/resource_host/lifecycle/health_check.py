@@ -33,7 +33,7 @@ class HealthCheckFailed(Exception):
 
 
 class PeriodicCheck:
-    """Owns the task that repeats one resource's health check. `changed` is called when `result` changes."""
+    """Runs one resource's user-defined health check periodically. `changed` is called when `result` changes."""
 
     def __init__(self, changed: Callable[[], None], outages: OutageDetector) -> None:
         self.result: CheckResult | None = None
@@ -43,9 +43,9 @@ class PeriodicCheck:
         self._new_problems = RateLimiter(*MESSAGE_RATE_LIMIT)
 
     def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
-        """Run the check now and then periodically, unless it is already running with these settings.
+        """Start running the health check periodically, unless it is already running with these settings.
 
-        `online_since_s` is the running time at which the resource came online.
+        `online_since_s` is when the resource came online, on the clock of `running_time_s`.
         """
         times = spec.health_check_interval_ms, spec.health_check_timeout_ms, spec.health_check_start_ms
         settings = (spec.health_check, spec.health_check_user, spec.health_check_failures, *times)

@@ -54,11 +54,11 @@ if TYPE_CHECKING:
     from quorate.resources.ocf.agent import OcfAgent
 
 SEARCH_SUFFIX: Final = "~"
-"""The id suffix of an instance that only searches for an agent's leftovers, next to the resource's own instance."""
+"""Appended to the resource ID for a temporary instance that only probes or stops a stray OCF resource."""
 
 
 class ResourceHost(ContextHost, Protocol):
-    """The part of a resource host that an instance needs."""
+    """The interface of the resource host process that an `Instance` uses."""
 
     start_notes: StartMarkers
     outages: OutageDetector
@@ -72,7 +72,7 @@ class ResourceHost(ContextHost, Protocol):
         ...
 
     def facilities(self, instance: Instance) -> Facilities:
-        """Return the facilities with which a resource type starts programs, adds addresses and so on."""
+        """Return the APIs with which a resource type starts programs, adds virtual IPs, mounts disks and so on."""
         ...
 
     def set_active(self, resource_id: str, *, active: bool) -> None:
@@ -80,7 +80,7 @@ class ResourceHost(ContextHost, Protocol):
         ...
 
     def handle_resume(self) -> None:
-        """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
+        """After a freeze, terminate the resources that the sentinel has killed, so they are not reported as failed."""
         ...
 
     def release_locks(self, instance: Instance) -> None:
@@ -88,14 +88,14 @@ class ResourceHost(ContextHost, Protocol):
         ...
 
     async def register_side_effects(self, instance: Instance) -> None:
-        """Notify the sentinel that the resource may change its node in ways that only its type can undo.
+        """Register with the sentinel that the resource may make changes that only its resource type can undo.
 
         Raises HoldRefused.
         """
         ...
 
     async def release_side_effects(self, instance: Instance) -> None:
-        """Notify the sentinel that the type has undone all of the resource's changes."""
+        """Notify the sentinel that the resource type has undone all of the resource's changes to this node."""
         ...
 
     async def force_cleanup(self, resource_id: str) -> None:
@@ -116,7 +116,7 @@ class Instance:
         is_search: bool = False,
     ) -> None:
         self.is_search = is_search
-        """True if this instance only searches for leftovers of a resource that is not running here."""
+        """True if this instance only probes or stops a resource that should not be running on this node."""
         self.resource_id = spec.resource_id + SEARCH_SUFFIX * is_search
         self.spec = spec
         self.properties = properties
@@ -133,7 +133,8 @@ class Instance:
         self._waits_for_network = self._disk_hangs = False
         self._probed_token = 0
         self._lost_network_token = 0
-        """The assignment under which the resource has just lost its network, and has already waited for it."""
+        """The group assignment number under which the resource lost its network. The next start does not wait for
+        it."""
         self._resource_host = resource_host
         self._pending_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
         self.resource = phases.HostedResource(
@@ -191,17 +192,14 @@ class Instance:
         )
 
     def _pending_names(self) -> tuple[str, ...]:
-        """Return the properties whose new values are not in use yet.
-
-        A secret that was only re-encrypted does not count.
-        """
+        """Return the properties whose new values are not in effect yet, ignoring re-encrypted secrets."""
         properties, secrets = self._pending_properties or (self.properties, self.secrets)
         old, new = ({name: one.set_by for name, one in found.items()} for found in (self.secrets, secrets))
         changed = {name for name in old.keys() | new.keys() if old.get(name) != new.get(name)}
         return tuple(sorted(changed.union(name for name in properties if properties[name] != self.properties[name])))
 
     def report_network_wait(self, waits: bool) -> None:
-        """Report whether an address is waiting for its interface. The group's health checks can fail meanwhile."""
+        """Report to the daemon whether one of the resource's virtual IPs is waiting for its interface to return."""
         is_changed, self._waits_for_network = waits != self._waits_for_network, waits
         if is_changed and self.is_primary:
             self._resource_host.report(self.state())
@@ -273,7 +271,7 @@ class Instance:
         self._set_timer()
 
     async def open(self) -> None:
-        """Call the type's `open`, and propagate all its exceptions."""
+        """Call the resource type's `open` method. Its exceptions propagate."""
         self._update_replicas()
         async with self._calls.exclusive("open"):
             await call_type(self._type.open)
@@ -302,7 +300,10 @@ class Instance:
             self._resource_host.known_secrets.forget(self.resource_id)
 
     async def search(self, action: AgentAction) -> str:
-        """Return what the type's `probe` finds, and stop it if `action` says so. Propagates the type's exceptions."""
+        """Run the resource type's `probe`, and stop the resource if `action` says so.
+
+        Return a description of what was active, or "". The type's exceptions propagate.
+        """
         try:
             if action == "undo":
                 undo = partial(cast("OcfAgent", self._type).clean_up, may_use_disk=self.spec.may_use_disk)
@@ -316,12 +317,9 @@ class Instance:
             await self._calls.call("terminate", self._type.terminate)
             self._calls.close()
 
-    # ReplicaHost
-    # ------------------------------------------------------------------------------------------------------------------
-
     @property
     def is_primary(self) -> bool:
-        """Return True if the resource is online here."""
+        """True if the resource is online on this node. For a replicated resource, its replica is then the primary."""
         return self.resource.phase is phases.Phase.ONLINE
 
     def update_active(self) -> None:
@@ -336,11 +334,11 @@ class Instance:
         self.log(f"{name}: {safe_text(problem)}", level="warning")
 
     def report_replica(self, report: ReplicaReport) -> None:
-        """Send a report to the daemon."""
+        """Send the state of the resource's local replica to the daemon."""
         self._resource_host.report(report)
 
     async def terminate_standby(self) -> None:
-        """Terminate a replica that is only a standby."""
+        """Terminate the resource's local replica if it is running as a standby."""
         if self.replica is None or not self.replica.is_running or self.resource.phase is not phases.Phase.OFFLINE:
             return
         await self._terminator.run(self._may_force, partial(self.log, level="error"))
@@ -348,7 +346,6 @@ class Instance:
         self.update_active()
 
     async def _notify_type(self, previous: asyncio.Task[None] | None, notifications: tuple[Notification, ...]) -> None:
-        """Deliver notifications to the resource type, after all previous ones."""
         if previous is not None:
             await previous
         for name, call in notifications:
@@ -359,11 +356,11 @@ class Instance:
                     self._calls.log_traceback(name)
 
     def prepare(self) -> None:
-        """Call the type's `prepare` after its current call, unless the resource is starting or running."""
+        """Queue a call of the resource type's `prepare` hook, which is skipped unless the resource is offline."""
         self._calls.spawn("prepare", self._prepare())
 
     def control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlAnswer], None]) -> None:
-        """Call the type's `control`, and pass the result to the callback `respond`."""
+        """Run the resource type's custom operation `verb` in the background, and pass the result to `respond`."""
         self._calls.spawn("control", self._control(request_id, verb, body, respond))
 
     def log(self, text: str, *, level: LogLevel = "info") -> None:
@@ -377,12 +374,10 @@ class Instance:
                 self._resource_host.log(self.resource_id, "warning", message)
 
     def _apply_pending_properties(self) -> None:
-        """Apply the properties that were changed while the resource was not offline."""
         if self._pending_properties is not None:
             (self.properties, self.secrets), self._pending_properties = self._pending_properties, None
 
     def _forget_reports(self) -> None:
-        """Discard the programs' reports and release their locks, because the programs have exited."""
         if self.reports.uses_locks:
             self._resource_host.release_locks(self)
         self.reports = ProgramReports()
@@ -433,11 +428,10 @@ class Instance:
         self.handle_event(phases.CallReturned(which, problem))
 
     async def _come_online(self) -> None:
-        """Bring the resource online, but first probe whether it is already running on this node.
+        """Probe whether the resource is already running on this node, then bring it online.
 
-        It may be active although the cluster did not start it. Its policy then decides: the running service is stopped
-        or adopted, or the resource does not come online. The probe runs once per assignment. If it did not finish, the
-        next attempt repeats it.
+        If it is running, its `already_running_action` decides: stop it, adopt it, or fail. The probe runs once per
+        assignment of the group to this node, and is repeated if it did not finish.
         """
         token = self.token
         if self._probed_token != token:

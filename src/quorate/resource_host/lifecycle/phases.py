@@ -12,7 +12,7 @@ from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
 
 class Phase(enum.Enum):
-    """What a resource is doing in its resource host. `state_machine` has a table of all phases."""
+    """The phase of a resource in the resource host's lifecycle state machine."""
 
     OFFLINE = "offline"
     STARTING = "coming"
@@ -45,7 +45,7 @@ class LifecycleState(LocalValue):
 
 
 class HostedResource(LocalValue):
-    """The state of one resource in its resource host. All times are boot times in seconds."""
+    """The lifecycle state machine's state for one resource. Times are seconds since boot, excluding suspensions."""
 
     intervals: Intervals
     phase: Phase = Phase.OFFLINE
@@ -55,15 +55,14 @@ class HostedResource(LocalValue):
     checkpoint: int = 0
     last_progress_s: float = 0.0
     last_report: tuple[str, int] | None = None
-    """The detail and step of the last progress report in this state."""
+    """The text and step number of the resource type's last progress report in this state."""
     polling: Poll | None = None
     next_looks_alive_s: float = 0.0
     next_is_alive_s: float = 0.0
     outcome: LifecycleState = LifecycleState(ReportedState.OFFLINE)
     locked: str = ""
-    """Why the resource type has locked the resource, or "" if it is not locked.
-
-    The lock is released when the resource is offline (behaviours 03 §14.1: volatile)."""
+    """Why the resource type has locked the resource, or "". The lock ends when it goes offline (behaviours 03
+    §14.1)."""
     maintained: bool = False
     """True if the resource is in maintenance: failed health checks are shown, but have no effect (behaviours 03 §14.2).
 
@@ -79,17 +78,17 @@ class HostedResource(LocalValue):
 
 
 class OnlineRequested(LocalValue):
-    """The daemon requests that the resource come online."""
+    """Event: the daemon requests that the resource come online."""
 
 
 class OfflineRequested(LocalValue):
-    """The daemon requests that the resource go offline gracefully."""
+    """Event: the daemon requests that the resource go offline gracefully."""
 
     reason: OfflineReason
 
 
 class TerminateRequested(LocalValue):
-    """The resource must be terminated immediately: on command, on lease expiry, or because the host is stopping."""
+    """Event: the resource must be killed immediately, on command, lease expiry or resource host shutdown."""
 
     detail: str
 
@@ -123,44 +122,41 @@ class StopFailed(LocalValue):
 
 
 class Progress(LocalValue):
-    """The resource type has reported progress while the resource is starting or stopping.
-
-    A report that equals the last one does not count.
-    """
+    """Event: the resource type has reported progress of a start or stop. A repeated report is ignored."""
 
     detail: str
     step: int = 0
 
 
 class FailureReported(LocalValue):
-    """The resource type reports that the resource has failed."""
+    """Event: the resource type reports that the resource has failed."""
 
     kind: FailureKind
     detail: str
 
 
 class FailureSuspected(LocalValue):
-    """The resource type reports that the resource may have failed. An is-alive check follows immediately (C5)."""
+    """Event: the resource type suspects a failure, which triggers an immediate is-alive health check."""
 
 
 class FailureCleared(LocalValue):
-    """The resource type reports that an embedded failure is over."""
+    """Event: the resource type reports that a failure inside the still-online resource has been resolved."""
 
 
 class Locked(LocalValue):
-    """The resource type locks the resource for the given reason, or unlocks it if the reason is empty."""
+    """Event: the resource type has locked the resource for `reason`, or unlocked it if `reason` is empty."""
 
     reason: str
 
 
 class MaintenanceChanged(LocalValue):
-    """Maintenance of the resource starts or ends. When it ends, the resource is checked immediately."""
+    """Event: the resource enters or leaves maintenance mode. Leaving it triggers an immediate health check."""
 
     on: bool
 
 
 class CheckReturned(LocalValue):
-    """A health check of the resource has returned its result."""
+    """Event: a health check of the resource has finished."""
 
     poll: Poll
     alive: bool
@@ -168,7 +164,7 @@ class CheckReturned(LocalValue):
 
 
 class Tick(LocalValue):
-    """Time has passed, so a health check or a timeout may be due."""
+    """Event: a timer has fired, so a health check or a timeout may be due."""
 
 
 Event = (

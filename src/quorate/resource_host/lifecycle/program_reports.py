@@ -9,7 +9,7 @@ from quorate.sdk.resource_type import ResourceFailed
 
 
 class ProgramReports:
-    """The reports of the programs of one resource, from one start to the next."""
+    """Tracks what a resource's programs report during one run: readiness, held locks, and completion before a stop."""
 
     def __init__(self) -> None:
         self._ready: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -28,7 +28,7 @@ class ProgramReports:
         return self._stopping.is_set()
 
     def record_lock(self, method: str, name: str) -> None:
-        """Record that the daemon has granted a lock to the resource (PUT), or has released it (DELETE)."""
+        """Track a cluster lock that was acquired (PUT) or released (DELETE). An empty `name` releases all."""
         if method == "PUT":
             self.locks.add(name)
         elif name:
@@ -37,12 +37,12 @@ class ProgramReports:
             self.locks.clear()
 
     def set_ready(self) -> None:
-        """Record that a program is ready."""
+        """Record that one of the resource's programs has reported readiness, like systemd's `READY=1`."""
         if not self._ready.done():
             self._ready.set_result(None)
 
     def set_failed(self, reason: str) -> None:
-        """Record that a program cannot become ready."""
+        """Record that a program has reported a failed startup, which makes `wait_until_ready` raise."""
         if not self._ready.done():
             self._ready.set_exception(ResourceFailed(reason))
             self._ready.exception()  # mark it as retrieved: there may be no waiter
@@ -52,7 +52,7 @@ class ProgramReports:
         await asyncio.shield(self._ready)
 
     def set_finished(self) -> None:
-        """Record that a program has finished its work before the stop."""
+        """Record that a program has finished its shutdown work, so the resource's stop can proceed."""
         self._finished.set()
 
     def announce_stop(self) -> None:

@@ -1,7 +1,8 @@
-"""Run one resource's replica in its resource host, even while the resource is offline on this node.
+"""Run the local replica of a replicated resource (PostgreSQL, Redis, DRBD), as primary or standby.
 
-The daemon sends the next step, and this module calls the resource type. The newest assignment number that the replica
-has seen, and whether its data are complete, are persisted before they are reported to the daemon.
+The daemon sends commands, such as follow or rebuild, and this module calls the resource type. The newest assignment
+number that the replica has seen, and whether its data is complete, are persisted before they are reported to the
+daemon.
 """
 
 from __future__ import annotations
@@ -26,9 +27,9 @@ from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
 REPORT_INTERVAL_S: Final = 1.0
 RETRY_S: Final = 1.0
-"""The delay before a failed step is retried."""
+"""The delay before a failed replication command is retried."""
 FAILURE_THRESHOLD: Final = 3
-"""How many consecutive failures of a step make it a reported problem. Steps often fail while a new primary starts."""
+"""A replication command is reported after this many failures in a row. Failures are common while a primary starts."""
 
 
 class SavedReplicaState(Value, frozen=True, kw_only=True):
@@ -36,18 +37,16 @@ class SavedReplicaState(Value, frozen=True, kw_only=True):
 
     number: int = 0
     adoption: int = 0
-    """The number of the adoption from which these data originate."""
+    """The sequence number of the adoption (import of existing data) from which this replica's data originates."""
     used_generation: int = 0
     complete: bool = False
     data: str = ""
-    """The identity of the data."""
+    """The identifier of the replicated data set, as the resource type reports it."""
     request: str = ""
     """The id of the last administrator request that was executed."""
 
 
 class _Changes(TypedDict, total=False):
-    """New values for fields of `SavedReplicaState`."""
-
     number: int
     adoption: int
     used_generation: int
@@ -57,11 +56,11 @@ class _Changes(TypedDict, total=False):
 
 
 class ReplicaHost(Protocol):
-    """The part of a resource's instance that its replica needs."""
+    """The interface of a running resource (`Instance`) that its replica uses."""
 
     @property
     def is_primary(self) -> bool:
-        """Return True if the resource is online here."""
+        """True if the resource is online on this node, so that its local replica is the primary."""
         ...
 
     def update_active(self) -> None:
@@ -73,12 +72,12 @@ class ReplicaHost(Protocol):
         ...
 
     def report_replica(self, report: ReplicaReport) -> None:
-        """Send a report to the daemon."""
+        """Send the state of the local replica to the daemon."""
         ...
 
 
 class HostedReplica:
-    """Executes the newest step for one replica, and reports the replica's state."""
+    """Executes the daemon's replication commands on a resource's local replica, and reports the replica's state."""
 
     def __init__(self, resource_id: str, kind: ReplicatedType, file: Path, calls: TypeCalls, host: ReplicaHost) -> None:
         """Load the replica's persistent state. Raises OSError or CorruptData."""
@@ -94,10 +93,10 @@ class HostedReplica:
         self._write_lock = asyncio.Lock()
         self._setting: tuple[tuple[str, ...], int] = ((), 0)
         self._order = 0
-        """The sequence number of the last command that changed `_setting`."""
+        """The sequence number of the last command that changed the synchronous replication settings."""
         self._follows = False
         self._since: tuple[int, ...] | None = None
-        """The position since which `_setting` is in effect. None if no primary runs here."""
+        """The log position from which the synchronous replication settings apply. None if no primary runs here."""
         self._last_report: ReplicaReport | None = None
         self._failures, self._problem = 0, ""
         self._logged: dict[str, str] = {}
@@ -106,18 +105,19 @@ class HostedReplica:
         """How many consecutive reports have found a problem."""
         self._is_not_followed = False
         self._was_rebuilt = False
-        """True from a rebuild until it is reported as fitting. Only then does the daemon order another one."""
+        """True from a rebuild until the next state report, which then declares the replica able to follow the
+        primary."""
         self._stopped_for: ReplicaRequest | None = None
         """The administrator request for which the replica was stopped, until the request has been executed."""
         self._task = start_supervised(f"replica {resource_id}", self._run)
 
     def submit(self, step: ReplicaStep) -> None:
-        """Schedule this step, superseding all previous ones."""
+        """Schedule a replication command from the daemon, replacing any that is still pending."""
         self._step = step
         self._changed.set()
 
     async def promote(self, promotion: Promotion, number: int, online: Callable[[], Awaitable[None]]) -> None:
-        """Promote the replica under the assignment `number`. `online` is the resource type's method."""
+        """Promote the local replica to primary by calling `online`, after saving the group's assignment `number`."""
         self._type.promotion, self._step, self._is_not_followed = promotion, None, False
         self._failures, self._problem, self._stopped_for = 0, "", None
         await self._save(number=number)
@@ -149,12 +149,12 @@ class HostedReplica:
             self._host.report_replica(last)
 
     def ended(self) -> None:
-        """Record that no part of the replica is running anymore."""
+        """Record that all processes of the local replica have stopped."""
         self.is_running, self._since = False, None
         self._changed.set()
 
     async def close(self) -> None:
-        """Cancel this replica's task. Its programs have already exited."""
+        """Cancel the replica's background task. Call this only after its processes have exited."""
         self._task.cancel()
         with contextlib.suppress(asyncio.CancelledError):
             await self._task
@@ -171,7 +171,7 @@ class HostedReplica:
                     await self._changed.wait()
 
     async def _execute(self, step: ReplicaStep) -> bool:
-        """Execute a step. Return False if it must be retried."""
+        """Execute a replication command. Return False if it must be retried."""
         try:
             await self._calls.call(step.action, lambda: self._call(step))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
@@ -186,7 +186,6 @@ class HostedReplica:
         return True
 
     def _log_failure(self, name: str, problem: Exception) -> None:
-        """Log a failure once, not on every retry."""
         if self._logged.get(name) != (text := safe_text(problem)):
             self._logged[name] = text
             self._host.log_replica_failure(name, problem)
@@ -229,10 +228,7 @@ class HostedReplica:
                 self._order = step.order
 
     async def _follow(self, primary: Replica, request: ReplicaRequest | None) -> None:
-        """Follow the primary, unless a rebuild was requested.
-
-        In that case, wait until nothing relies on this replica.
-        """
+        """Run as a standby of `primary`. If a rebuild was requested, stay stopped until the daemon orders it."""
         self.is_running = self._follows = True
         if request is not None and request.id != self._saved.request and request != self._stopped_for:
             await self._type.stop_standby()
@@ -298,7 +294,7 @@ class HostedReplica:
             os.close(directory)
 
     async def _report(self) -> None:
-        """Report the replica's state, unless a new step is waiting. Each call into the type takes time."""
+        """Report the replica's state to the daemon. Skip the slow queries if a new command is waiting."""
         primary = self._host.is_primary and self._since is not None
         fits, followers, starts_alone = True, dict[str, tuple[int, ...]](), False
         is_new = has_data = self._saved == SavedReplicaState()  # data that cannot be read may exist

@@ -15,13 +15,13 @@ DISK_TIMEOUT_S: Final = 30.0
 
 
 class SafePaths:
-    """Checks the paths in the properties of one resource."""
+    """Checks that no unprivileged user can modify the paths in a resource's properties."""
 
     def __init__(self, manifest: Manifest) -> None:
         self._definitions = manifest.properties
         self._disk = DiskExecutor("its disk", DISK_TIMEOUT_S)
 
     async def require(self, values: Mapping[str, PropertyValue]) -> None:
-        """Raise CannotComeOnlineHere if root must not use a path. Directory ownership can differ between nodes."""
+        """Raise CannotComeOnlineHere if an unprivileged user of this node can modify a path in the properties."""
         if refusal := await path_refusal(self._definitions, values, CHECKED_BEFORE_START, self._disk):
             raise CannotComeOnlineHere(refusal)

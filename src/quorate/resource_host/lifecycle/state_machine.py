@@ -152,7 +152,6 @@ def _with_status(resource: HostedResource, reported: LifecycleState, now_s: floa
 
 
 def _start_if_wanted(resource: HostedResource, now_s: float) -> Step:
-    """Start the resource if it should be online and is offline. Report its state in any case."""
     if resource.phase is Phase.OFFLINE and resource.wanted_online:
         reported = LifecycleState(ReportedState.STARTING, "coming online")
         resource = replace(resource, phase=Phase.STARTING, early_failure=None, suspected=False)
@@ -297,10 +296,7 @@ def _maintenance_changed(resource: HostedResource, now_s: float, *, on: bool) ->
 
 
 def _ignore_failure(resource: HostedResource, detail: str) -> Step:
-    """Keep the resource online. In maintenance, report that a health check has failed.
-
-    An embedded failure that the resource type has reported stays visible instead.
-    """
+    """Keep the resource online. In maintenance, report the failed health check, unless another failure is shown."""
     reported = LifecycleState(ReportedState.ONLINE, f"in maintenance, failure ignored: {detail}" if detail else "")
     if not resource.maintained or resource.reported.failure is not None or reported == resource.reported:
         return resource, ()

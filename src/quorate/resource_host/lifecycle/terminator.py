@@ -15,9 +15,9 @@ from quorate.resource_host.type_code import call_type, safe_text
 from quorate.sdk.resource_type import LogLevel, ResourceType
 
 UNWIND_TIMEOUT_S: Final = 0.05
-"""How long to wait for the type's canceled calls before `terminate` is called.
+"""How long to wait for the resource type's canceled calls before `terminate` is called.
 
-It must be short, because the time for stopping resources (G) is only 100 ms in the profile `fast`."""
+It must be short: the profile `fast` allows only 100 ms for stopping resources after the lease has expired."""
 TERMINATE_RETRY_S: Final = 0.25
 """The delay before a `terminate` that raised an exception is retried."""
 MAX_FAILURES: Final = 4
@@ -47,10 +47,10 @@ class Terminator:
         self._problem = ""
 
     async def run(self, may_force: Callable[[], bool], on_failure: Callable[[str], None]) -> None:
-        """Return once nothing of the resource is left.
+        """Call the resource type's `terminate` until the resource has stopped completely.
 
-        After several failures of `terminate`, clean up by force as soon as `may_force` returns True. If that is not
-        allowed or not enough, call `on_failure` with the reason, and keep retrying.
+        After several failures, clean up by force as soon as `may_force` returns True. If that is not allowed or not
+        enough, call `on_failure` with the reason, and keep retrying.
         """
         cancelled = self._calls.interrupt()
         if cancelled:
@@ -83,10 +83,7 @@ class Terminator:
                 await asyncio.wait(cancelled)
 
     async def _try_force_cleanup(self) -> bool:
-        """Remove the resource's programs and addresses without its type, as on lease expiry.
-
-        Return True if resources of this type use nothing else that would need cleaning up.
-        """
+        """Kill the resource's programs and remove its addresses, bypassing its type. Return True if that suffices."""
         with self._calls.tracked("end by force"):
             try:
                 await self._force_cleanup()

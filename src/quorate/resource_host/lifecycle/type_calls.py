@@ -36,17 +36,17 @@ class TypeCalls:
         self.set_timeout(deadlock_timeout_ms)
 
     def set_timeout(self, deadlock_timeout_ms: int) -> None:
-        """Set the timeout for all further calls."""
+        """Set the deadlock timeout for further method calls into the resource type."""
         self._timeout_s = NEVER_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
         self._table.timeouts_s[self._resource_id] = self._timeout_s
 
     def close(self) -> None:
-        """Remove the timeout, because the resource is closed."""
+        """Unregister the resource's call timeout from the watchdog thread, when the resource is closed."""
         self._table.timeouts_s.pop(self._resource_id, None)
 
     @contextlib.asynccontextmanager
     async def exclusive(self, name: str, *, pending: bool = False) -> AsyncIterator[None]:
-        """Wait until no other call runs, then register `name` with the watchdog thread for the `with` block."""
+        """Hold the resource type's call lock for the `with` block, and have the watchdog thread time the call."""
         async with self._lock:
             with self.tracked(name, pending=pending):
                 yield
@@ -68,9 +68,9 @@ class TypeCalls:
         return task
 
     async def call(self, name: str, call: Callable[[], Awaitable[Result]]) -> Result:
-        """Make one call and return its result.
+        """Run one method of the resource type under the call lock, and return its result.
 
-        Propagate its exception, or raise ResourceFailed if it was interrupted.
+        Its exception propagates. Raises ResourceFailed if the call was interrupted.
         """
 
         async def work() -> Result:

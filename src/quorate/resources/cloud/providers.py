@@ -24,7 +24,8 @@ from quorate.sdk.facilities import CallEnd
 
 METADATA_TIMEOUT_S: Final = 1.0
 POINTS_ELSEWHERE: Final = 3
-"""The exit code of `check` if the address points elsewhere. Not 1 or 2, which programs often use for errors."""
+"""The exit code with which a provider command's `check` action reports that another machine has the address. It is
+not 1 or 2, which programs often use for errors."""
 
 T = TypeVar("T")
 Run = Callable[[Sequence[str], Mapping[str, str]], Awaitable[CallEnd]]
@@ -47,22 +48,22 @@ class Provider(ABC):
     @property
     @abstractmethod
     def program(self) -> str:
-        """Return the name or the path of the command."""
+        """Return the name or path of the provider's CLI."""
 
     @abstractmethod
     async def identify(self) -> None:
-        """Look up this node's id and check that it can take the address. Needs neither the CLI nor credentials."""
+        """Look up this node's cloud id, and check that it can get the address. Needs no CLI or credentials."""
 
     @abstractmethod
     async def other_target(self) -> str:
-        """Return the current target of the address, or "" if it is this node."""
+        """Describe the target to which the cloud routes the address, or return "" if that is this node."""
 
     @abstractmethod
     async def assign(self) -> None:
-        """Request that the address point at this node. The cloud may accept the request and apply it late or never."""
+        """Request that the cloud assign the address to this node. An accepted request may apply late or never."""
 
     async def traffic_problem(self) -> str:
-        """Return why no traffic arrives although the address points at this node, or ""."""
+        """Describe a cloud setting that blocks traffic to the assigned address, or return "" if there is none."""
         return ""
 
     async def _metadata(self, path: str, headers: Mapping[str, str], method: str = "GET") -> str:
@@ -94,7 +95,6 @@ class Provider(ABC):
         return f"{self.program} {result.words}" + (f": {last}" if last else "")
 
     def _parse_json(self, output: str, kind: type[T]) -> T:
-        """Parse the JSON in a command's output, skipping any warning lines."""
         for start in re.finditer(r"^[\[{]", output, re.MULTILINE):
             with contextlib.suppress(ValueError, msgspec.ValidationError):
                 return msgspec.convert(json.JSONDecoder().raw_decode(output, start.start())[0], kind)
@@ -139,7 +139,7 @@ class _Aws(Provider):
 
 
 class AwsRoute(_Aws):
-    """An address outside the VPC, with a route in each route table. It can move between availability zones."""
+    """Moves an address outside the AWS VPC by updating route tables. Works across availability zones."""
 
     _without_route: frozenset[str] = frozenset()
     _is_forwarding = False
@@ -194,7 +194,7 @@ class AwsRoute(_Aws):
 
 
 class AwsPrivate(_Aws):
-    """A secondary private IPv4 address, which stays in its subnet. An Elastic IP address follows it."""
+    """Moves a secondary private IPv4 address within its AWS subnet. An Elastic IP address follows it."""
 
     @override
     async def _choose_mac(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
@@ -225,7 +225,7 @@ class _FloatingIp(msgspec.Struct, frozen=True):
 
 
 class Hetzner(Provider):
-    """A Floating IP of the Hetzner Cloud."""
+    """Moves a Floating IP of the Hetzner Cloud."""
 
     package = "hcloud-cli"
     _server = ""
@@ -262,7 +262,7 @@ class Hetzner(Provider):
 
 
 class Command(Provider):
-    """Any other provider, driven by a program that the administrator supplies."""
+    """Moves an address in any other cloud by running a program that the administrator supplies."""
 
     @property
     def _argv(self) -> list[str]:
@@ -275,7 +275,7 @@ class Command(Provider):
 
     @override
     async def identify(self) -> None:
-        """Do nothing: the program identifies the node itself."""
+        """Do nothing: the administrator's program determines the node's identity in the cloud."""
 
     @override
     async def other_target(self) -> str:

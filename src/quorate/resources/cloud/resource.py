@@ -1,7 +1,7 @@
-"""The resource type Cloud Address: points a cloud's routing for an address at the owner (decision 0256).
+"""The resource type Cloud Address: makes a cloud route an address to the group's owner (decision 0256).
 
 The address itself is an IP Address resource, which needs the lease. So wrong or late cloud routing can cause an outage,
-but never responses from two nodes. A cloud error is an embedded failure and never stops anything.
+but never responses from two nodes. A cloud error is reported as an embedded failure, which leaves the resource online.
 
 A stop does not call the cloud, so it can neither fail nor take the address from the next owner. A request from the
 previous owner can still arrive late, so the owner polls the cloud and corrects the target.
@@ -41,7 +41,7 @@ CHECK_TIMEOUT_S: Final = 0.5
 
 
 class CloudAddress(ResourceType):
-    """A resource that keeps one cloud address pointed at its node."""
+    """A resource that keeps a cloud's floating IP or route assigned to the node on which it runs."""
 
     manifest: ClassVar[Manifest] = MANIFEST
     _reconciler: asyncio.Task[None] | None = None
@@ -97,12 +97,12 @@ class CloudAddress(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Cancel any running call, and leave the address where it is."""
+        """Cancel any running request to the cloud. The address stays assigned to this node."""
         await self.terminate()
 
     @override
     async def terminate(self) -> None:
-        """Cancel any running call, and leave the address where it is."""
+        """Cancel any running request to the cloud. The address stays assigned to this node."""
         if self._reconciler is not None:
             self._reconciler.cancel()
             await asyncio.wait({self._reconciler})
@@ -116,7 +116,6 @@ class CloudAddress(ResourceType):
         return self._reconciler is not None
 
     async def _reconcile(self, settings: Settings, arrived: asyncio.Event) -> None:
-        """Point the address at this node, and reassign it whenever it points elsewhere."""
         provider, address = PROVIDERS[settings.provider](settings, self._run), settings.address
         clock, corrections_s, target = asyncio.get_running_loop(), list[float](), ""
         while True:
@@ -174,7 +173,7 @@ class CloudAddress(ResourceType):
 
 
 async def _try_assign(provider: Provider) -> str:
-    """Try once to point the address at this node. Return why it still points elsewhere, or ""."""
+    """Try once to assign the address to this node. Return "" on success, or else the reason."""
     refusal = ""
     try:
         await provider.identify()
@@ -193,7 +192,6 @@ def _pauses(pauses_s: Sequence[float]) -> itertools.chain[float]:
 
 
 def _conflict_warning(address: str, corrections_s: Sequence[float]) -> str:
-    """Return a warning if the address had to be reassigned often, or ""."""
     if len(corrections_s) < CONFLICT_THRESHOLD:
         return ""
     return f"somebody else moves {address} again and again; look for another cluster or a script that manages it"

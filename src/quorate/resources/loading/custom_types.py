@@ -43,7 +43,7 @@ _CLASS: Final = re.compile(r"[\w.]{1,200}:\w{1,100}")
 
 
 class TypeUnusable(ValueError):
-    """Raised if this node cannot use a type. The message says why."""
+    """Raised if this node cannot find or load a custom resource type. The message says why."""
 
 
 class _NoResponse(Exception):
@@ -58,12 +58,11 @@ class ManifestResult(Value, frozen=True, kw_only=True):
 
 
 def types_directory() -> Path:
-    """Return the directory of the type files that are local to this node."""
+    """Return the directory in which an administrator installs custom resource types on this node."""
     return Path(os.environ.get("QUORATE_ROOT", "/")) / "etc/quorate/types"
 
 
 def _registered_directory() -> Path:
-    """Return the directory in which the daemon keeps registered types (`FilePaths.registered_types`)."""
     return Path(os.environ.get("QUORATE_ROOT", "/")) / "var/lib/quorate/types"
 
 
@@ -77,13 +76,13 @@ def _directories() -> list[Path]:
 
 
 def type_file(name: str) -> Path | None:
-    """Return the file of a type on this node, or None if the type has no file of its own."""
+    """Return the source file of a custom resource type on this node, or None if there is no such file."""
     files = (directory / f"{name}.py" for directory in _directories() if TYPE_NAME.fullmatch(name))
     return next((file for file in files if file.exists()), None)
 
 
 def custom_type_names() -> tuple[str, ...]:
-    """Return the names of all types in files and in installed packages."""
+    """Return the names of all custom resource types on this node, from files and installed packages."""
     names = {
         path.stem for directory in _directories() for path in directory.glob("*.py") if TYPE_NAME.fullmatch(path.stem)
     }
@@ -91,7 +90,7 @@ def custom_type_names() -> tuple[str, ...]:
 
 
 def load_type(name: str) -> type[ResourceType]:
-    """Return the class of a type. Raises TypeUnusable.
+    """Import a custom resource type, and return its class. Raises TypeUnusable.
 
     A type file is reloaded if it has changed. A package is loaded only once per process.
     """
@@ -120,7 +119,7 @@ def read_manifest(name: str) -> Manifest:
 
 
 def read_manifest_of_code(name: str, code: str) -> Manifest:
-    """Return the manifest in a type's source code, which runs in a subprocess. Raises TypeUnusable."""
+    """Run a resource type's source code in a subprocess, and return its manifest. Raises TypeUnusable."""
     try:
         result = _run_reader(name, "-", code=code.encode())
     except _NoResponse:
@@ -131,7 +130,6 @@ def read_manifest_of_code(name: str, code: str) -> Manifest:
 
 
 def _locate(name: str) -> Path | str:
-    """Return the file of a type, or its import path `module:Class`. Raises TypeUnusable."""
     if ":" in name:
         if not _CLASS.fullmatch(name):
             raise TypeUnusable(f"{quoted(name)} does not have the form module:Class")
@@ -148,7 +146,6 @@ def _entry_point(name: str) -> EntryPoint | None:
 
 
 def _package_version(name: str) -> str:
-    """Return the name and version of the package that contains the type, or "" if there is none."""
     entry_point = _entry_point(name)
     package = entry_point.dist if entry_point is not None else None
     return f"{package.name} {package.version}" if package is not None else ""
@@ -169,13 +166,12 @@ def versioned_manifest(name: str) -> Manifest:
 
 
 def manifest_in_code(name: str, code: bytes) -> Manifest:
-    """Run the code of a type in this process, and return its manifest. Raises TypeUnusable."""
+    """Run a resource type's source code in this process, and return its manifest. Raises TypeUnusable."""
     path = Path(f"{name}.py")
     return _load_checked(path, lambda: _class_in_code(path, code)).manifest
 
 
 def _mtime_ns(location: Path | str) -> int:
-    """Return the mtime of a type's file, or 0 for a type in a package."""
     return location.stat().st_mtime_ns if isinstance(location, Path) and location.exists() else 0
 
 
@@ -192,7 +188,6 @@ def load_from(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
 
 
 def _load_checked(location: Path | str, load: Callable[[], object]) -> type[ResourceType]:
-    """Call `load`, and check that it returns a resource type with a valid manifest. Raises TypeUnusable."""
     try:
         found = load()
     except TypeUnusable:
@@ -223,7 +218,6 @@ def _class_in_file(path: Path) -> object:
 
 
 def _class_in_code(path: Path, code: bytes) -> object:
-    """Execute a file's code, and return the resource type whose manifest is named after the file."""
     module = types.ModuleType(f"quorate_type_{path.stem}")
     module.__file__ = str(path)
     sys.modules[module.__name__] = module  # dataclasses look up their module there

@@ -51,12 +51,10 @@ PROMOTED: Final = frozenset({8, 191})
 DEPTH: Final = "monitor_depth"
 PROMOTE: Final = "promote"
 TIMEOUT_PROPERTIES: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
-"""The timeout property of each action."""
 MAX_TIMEOUT_MS: Final = 86_400_000
 META_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *TIMEOUT_PROPERTIES.values()})
 """The properties that are not passed to the agent as parameters."""
 PACEMAKER_SHIMS: Final = Path(__file__).with_name("pacemaker")
-"""The directory with the shims for Pacemaker's command-line tools."""
 CLONE_META_ATTRIBUTES: Final = (
     "clone_max",
     "clone_node_max",
@@ -102,13 +100,13 @@ PROCESS_ONLY_AGENTS: Final = frozenset(
 )
 """The agents that use only processes and files, according to a review of their code (resource-agents 4.12).
 
-The kernel kills processes in time. Other agents may also use addresses, mounts or containers, which outlive all
-processes. So their groups fail over only after proof that the lost node is off.
+Their processes are killed when the node's lease expires. Other agents may also use addresses, mounts or containers,
+which outlive all processes. So their groups fail over only once the lost node is confirmed to be off.
 """
 
 ADDRESS_PARAMETERS: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
-"""The parameter that holds the address an agent adds. If the interface is down, IPaddr2 skips its stop but reports
-success."""
+"""The name of the parameter with the IP address, for each agent that adds one. The address is checked after `stop`,
+because IPaddr2 reports success without removing it if the interface is down."""
 ADDRESS_CHECK_MS: Final = 5_000
 DISKLESS_AGENTS: Final = frozenset(ADDRESS_PARAMETERS) | {
     f"heartbeat:{name}"
@@ -121,7 +119,7 @@ REMOVE_ADDRESS: Final = read_script(__file__, "remove-address")
 
 
 class OcfAgent(SandboxedService):
-    """A resource that an OCF agent manages. Each agent has its own subclass, because each agent is a type."""
+    """The base class of resources that an OCF agent manages. One subclass is generated for each agent."""
 
     provider: ClassVar[str]
     agent: ClassVar[str]
@@ -137,13 +135,13 @@ class OcfAgent(SandboxedService):
 
     @override
     async def probe(self) -> str:
-        """Return a description if the agent's probe finds the service running."""
+        """Run the agent's one-shot `monitor`. Return a short message if the service already runs, or else ""."""
         result = await self._probe()
         return "its agent finds it there" if result.exit_code in RUNNING else ""
 
     @override
     async def end_found(self) -> None:
-        """Call `stop`, unless the probe reports "not running" or "not installed"."""
+        """Stop a service that the cluster did not start, unless the agent reports it stopped or not installed."""
         if (await self._probe()).exit_code not in {NOT_RUNNING, NOT_INSTALLED}:
             check_exit_code("stop", await self._call("stop"))
 
@@ -235,27 +233,24 @@ class OcfAgent(SandboxedService):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if `monitor` at depth 0 finds the service running."""
+        """Return True if the agent's `monitor` at depth 0 finds the service running."""
         return await self._monitor(0)
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if `monitor` at the configured depth finds the service. Deeper checks often need parameters."""
+        """Return True if the agent's `monitor` finds the service running, at the configured OCF_CHECK_LEVEL."""
         depth = self.context.properties.get(DEPTH)
         return await self._monitor(depth if isinstance(depth, int) else 0)
 
     @property
     def _promotes(self) -> bool:
-        """True if the service must be promoted."""
         return self.context.properties.get(PROMOTE) is True
 
     @property
     def _expected(self) -> frozenset[int]:
-        """The exit codes of `monitor` for a healthy service."""
         return PROMOTED if self._promotes else RUNNING
 
     async def _monitor(self, depth: int) -> bool:
-        """Return True if the agent finds the service. Raise ResourceFailed with the reason if it does not."""
         if self._sandbox is None:
             return False
         result = await self._call("monitor", depth)
@@ -310,7 +305,6 @@ class OcfAgent(SandboxedService):
         return given if like == action else max(given, cls.metadata.timeout_ms(action))
 
     async def _run(self, argv: tuple[str, ...], environment: dict[str, str], timeout_ms: int) -> CallEnd:
-        """Run the agent or a Pacemaker shim in the sandbox."""
         assert self._sandbox is not None
         program = Program(
             arguments=argv,
@@ -334,7 +328,6 @@ class OcfAgent(SandboxedService):
     def _variables(
         cls, action: str, name: str, values: Mapping[str, PropertyValue], *, depth: int = 0, is_probe: bool = False
     ) -> dict[str, str]:
-        """Return the environment in which the agent is called for the resource `name` with these properties."""
         clone_meta = {f"CRM_meta_{name}": "1" for name in CLONE_META_ATTRIBUTES} | {"CRM_meta_promotable": "true"}
         parameters = {
             **{name: str(value) for name, value in values.items() if value not in (None, "")},
@@ -360,9 +353,9 @@ class OcfAgent(SandboxedService):
 
     @classmethod
     def validate(cls, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
-        """Validate properties with the agent's `validate-all`. Return the violation, or None.
+        """Validate properties with the agent's `validate-all`. Return the error found, or None if there is none.
 
-        Some violations apply only to this node: if the service is not installed here, another node may have it.
+        Some errors apply only to this node: if the service is not installed here, another node may have it.
         """
         parameter = REPLICATION_PARAMETERS.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):
@@ -387,7 +380,7 @@ class OcfAgent(SandboxedService):
 
 
 def check_exit_code(action: str, result: CallEnd) -> None:
-    """Raise the error that corresponds to an action's exit code. Do nothing if the action succeeded."""
+    """Raise the exception that corresponds to the exit code of a failed OCF action. Do nothing on success."""
     if result.exit_code in RUNNING or (action == "stop" and result.exit_code == NOT_RUNNING):
         return
     if result.exit_code == NOT_CONFIGURED:
@@ -436,7 +429,6 @@ def _create_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfA
 
 
 def _timeout_property(action: str, proposed_ms: int) -> PropertyDefinition:
-    """Return the timeout property of an action. Its default is the timeout that the agent advises."""
     return PropertyDefinition(
         name=TIMEOUT_PROPERTIES[action],
         kind=PropertyKind.INTEGER,
@@ -450,7 +442,6 @@ def _timeout_property(action: str, proposed_ms: int) -> PropertyDefinition:
 
 
 def _depth_property(depths: tuple[int, ...]) -> tuple[PropertyDefinition, ...]:
-    """Return the property for the `monitor` depth (OCF_CHECK_LEVEL), if the agent supports several."""
     if len(depths) < 2:
         return ()
     words = (
@@ -460,7 +451,6 @@ def _depth_property(depths: tuple[int, ...]) -> tuple[PropertyDefinition, ...]:
 
 
 def _promote_property(actions: frozenset[str], default: object) -> tuple[PropertyDefinition, ...]:
-    """Return the property `promote`, if the agent is promotable."""
     if PROMOTE not in actions:
         return ()
     words = "true if the service must be promoted to the primary instance after its start"

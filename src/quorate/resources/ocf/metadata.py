@@ -34,7 +34,7 @@ class AgentUnusable(ValueError):
 
 
 class Parameter(LocalValue):
-    """One parameter of an agent. `default` is informational: the agent applies it itself."""
+    """One parameter of an OCF agent. `default` is only displayed, because the agent applies its defaults."""
 
     name: str
     description: str

@@ -4,10 +4,10 @@ Each node runs one replica. A standby is started, and the primary is also promot
 these types are only as safe as their agents:
 
 - An agent cannot report a replica's position. It only sets a *promotion score*, and a negative score forbids promotion.
-  The type also records in the cluster database until when each replica followed a primary. So a long-stale replica is
-  not promoted while a newer one responds.
-- An agent cannot seal a replica. Until there is a new primary, a replica can still receive changes from the previous
-  one.
+  The type also records in the cluster database when each replica last replicated from a primary. So a long-stale
+  replica is not promoted while a newer one responds.
+- An agent cannot disconnect a replica from the previous primary. Until there is a new primary, the replica can still
+  receive changes from it.
 - It is unknown which changes a primary has acknowledged. So a failover can lose changes, and the administrator must
   allow that.
 """
@@ -63,10 +63,11 @@ EMPTY_LIST: Final = " "
 
 
 class FollowHistory(Value, frozen=True, kw_only=True):
-    """Until when each node's replica followed a primary. The group's owner stores this in the cluster database."""
+    """When each node's replica last replicated from a primary. Stored in the cluster database."""
 
     until: dict[str, tuple[int, int]] = {}
-    """By node name: the generation, and the number of membership changes within that generation."""
+    """By node name, a logical time: the primary's generation (which grows with each promotion), and how often the
+    set of in-sync replicas had changed in that generation."""
 
 
 class OcfReplica(OcfAgent, ReplicatedType):
@@ -74,12 +75,12 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def open(self) -> None:
-        """Prepare this instance. Nothing runs yet."""
+        """Initialize the replica's in-memory state, without calling the agent."""
         self._is_primary = False
         self._primary: Replica | None = None
         """The primary that this replica follows, or should follow."""
         self._follows = asyncio.Event()
-        """Set if the agent knows the primary, and permits a promotion of this replica."""
+        """Set once the agent has been notified of the primary, and permits a promotion of this replica."""
         self._score: int | None = None
         self._roles = CloneRoles()
         self._roles_until_s = 0.0
@@ -88,19 +89,19 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def probe(self) -> str:
-        """Return "", because the replica that runs here is the one to be promoted."""
+        """Report no unmanaged instance (""): a service that already runs here is the standby to be promoted."""
         return ""
 
     # ---------------------------------------------------------------- standby
 
     @override
     async def has_data(self) -> bool:
-        """Return False, because an agent cannot tell. The first owner of the group becomes the first primary."""
+        """Return False, because an agent cannot report this. So the group's first owner becomes the primary."""
         return False
 
     @override
     async def create(self) -> None:
-        """Do nothing: the agent uses the existing data on this node, or creates them at its start if it can."""
+        """Do nothing: the agent uses the existing data on this node, or initializes it on start if it can."""
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
@@ -124,7 +125,10 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def seal(self) -> None:
-        """Make the replica wait for a new primary. An agent cannot block changes from the previous one."""
+        """Before a failover, run the replica as a standby with no primary assigned.
+
+        Unlike other replicated types, an OCF agent cannot block changes from the previous primary.
+        """
         await self._stop_monitor()
         await self._start_standby()
         self._roles, self._primary = CloneRoles(), None
@@ -133,12 +137,12 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Return True. The agent must catch the replica up itself, or forbid its promotion."""
+        """Always report that the replica needs no rebuild: the agent must resync it, or forbid its promotion."""
         return True
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return until when the replica has followed a primary, and its promotion score."""
+        """Return the rank for promotion (last replication, then promotion score), or None if not promotable."""
         if self._monitor_task is None and not self._is_primary:
             await self._read_followed()  # before the first start, no replica has followed a primary
             return None if self._followed.until else ReplicaPosition(self.context.resource_id, (0, 0))
@@ -150,7 +154,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
         return ReplicaPosition(self.context.resource_id, (*until, self._score))
 
     async def _start_standby(self) -> None:
-        """Run the service as an unpromoted replica."""
         if self._is_primary:
             await self.offline()
         if self._sandbox is None:
@@ -162,7 +165,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
             self._left_processes = False  # the monitor task notices if a replica exits
 
     async def _monitor_loop(self) -> None:
-        """Monitor the replica in a loop, and make it follow the primary as soon as there is one."""
         reported = ""
         while True:
             try:
@@ -195,7 +197,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
         return self._score is not None and self._score >= 0
 
     async def _check_standby(self) -> None:
-        """Call `monitor`, which also sets the promotion score. Restart a replica that has exited."""
         if self._sandbox is None:
             await self._start_standby()
         monitor = await self._call("monitor")
@@ -236,14 +237,17 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Record which replicas follow the primary from now on. The agent decides when a change is acknowledged."""
+        """Record in the cluster database that the replicas on `members` are in sync, and return the position.
+
+        `copies` is ignored, because the agent decides when a write is acknowledged.
+        """
         generation, changes = self._followed.until[self.context.node]
         await self._write_followed((self.context.node, *members), (generation, changes + 1))
         return ReplicaPosition(self.context.resource_id, self._followed.until[self.context.node])
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the replicas whose agents know this primary."""
+        """Return the position of each standby that replicates from this primary, by node name."""
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._roles_until_s:
             self._roles = await self._query_roles()
@@ -287,7 +291,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
         return f"replicas/{self.context.resource_id}"
 
     async def _query_roles(self) -> CloneRoles:
-        """Query `crm_mon` for the nodes on which the clone instances run."""
         result = await self._run(
             (str(PACEMAKER_SHIMS / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS
         )
@@ -297,7 +300,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
             raise ResourceFailed(f"the cluster does not say where the instances run: {result.text}") from None
 
     async def _query_score(self) -> int | None:
-        """Return the promotion score that the agent has set for this node. Return None if there is none."""
         argv = (str(PACEMAKER_SHIMS / "crm_master"), "-l", "reboot", "-G", "-q")
         result = await self._run(argv, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         text = result.output.strip()
@@ -364,7 +366,6 @@ class CloneRoles(LocalValue, kw_only=True):
 
 
 def _parse_roles(status: str, resource: str) -> CloneRoles:
-    """Parse the output of `crm_mon` into the roles of a resource's instances. Raises ET.ParseError."""
     places: dict[str, list[str]] = {}
     for element in ET.fromstring(status).iter("resource"):  # noqa: S314 - the service of this node has written it
         if element.get("id") == resource:

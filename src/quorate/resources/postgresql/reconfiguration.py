@@ -36,8 +36,6 @@ _ForStart = tuple[list[str], list[str]]
 
 
 class _SavedState(Value, frozen=True, kw_only=True):
-    """The state of `Reconfigurer` that must survive a reboot."""
-
     started: _ForStart | None = None
     working: Settings | None = None
     refused: Settings | None = None
@@ -63,7 +61,7 @@ def split_reloadable(running: Settings, wanted: Settings) -> tuple[Settings, tup
 
 
 class Reconfigurer:
-    """Applies changed properties to one server. `file` returns the file for the last known good settings."""
+    """Applies changed properties to a PostgreSQL server. Saves the last working ones at the path from `file`."""
 
     def __init__(
         self, directories: Directories, server: Server, setting: LiveConfig, file: Callable[[], Path | None]
@@ -73,7 +71,8 @@ class Reconfigurer:
         self.pending: tuple[str, ...] = ()
         """The names of the changes that are pending a restart."""
         self.start_fault = ""
-        """Why the server fell back to its previous settings at start. Empty if it did not, or if they changed again."""
+        """Why the server did not start with the new settings and uses the previous ones. Empty if there was no such
+        fallback, or if the settings have changed again."""
         self._starting: _ForStart | None = None
         self._started: _ForStart | None = None
         """The settings of the last start, and of the last successful start."""
@@ -110,12 +109,12 @@ class Reconfigurer:
         return self._working
 
     async def record_binaries(self, settings: Settings) -> None:
-        """Record which binaries the server will start with."""
+        """Record which `postgres` binary the server starts with, so that a package upgrade can be detected."""
         await self._directories.inspect(settings)
         self._program = await self._directories.binary_identity()
 
     async def step(self, wanted: Settings) -> None:
-        """Apply any changes to the running server. Raise QueryFailed or ResourceFailed."""
+        """Reload the server with changed properties, and update `pending`. Raise QueryFailed or ResourceFailed."""
         if self._server.start_result == "answered":
             self._started = self._starting
         await self._save_state()

@@ -4,8 +4,9 @@ A standby admits read-only clients, so a client with a multi-host connection str
 primary. A new primary admits no clients until its synchronous standbys follow it, so no client writes on top of changes
 that could still be lost.
 
-The timeline ID is the cluster's generation. Otherwise two nodes that were promoted independently would use the same
-timeline for different data.
+The timeline ID is the *generation*, a number that the cluster increases for each promotion. Otherwise two nodes that
+were promoted independently would use the same timeline for different data. Before a failover, standbys are *sealed*:
+detached from every primary, so that their WAL positions are final and can be compared.
 """
 
 from __future__ import annotations
@@ -92,7 +93,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def open(self) -> None:
-        """Prepare this instance. Nothing runs yet."""
+        """Create the helpers that manage this replica, without starting PostgreSQL."""
         self._directories = Directories(self.context.resource_id)
         settings, directories = self.read_settings(Settings), self._directories
         self._server = Server(
@@ -120,8 +121,8 @@ class Postgresql(ReplicatedType):
         self._is_sealed = False
         """True if the standby is guaranteed to receive no WAL."""
         self._misses_data = False
-        """True if the replica had no data when it was sealed. They can reappear, for example when their disk is
-        mounted."""
+        """True if the data directory was unusable when the replica was sealed. It can recover, for example when its
+        disk is mounted."""
         self._sealed_at: ReplicaPosition | None = None
         """The position of a sealed replica, which cannot change."""
         self._primary_problem = self._start_problem = ""
@@ -133,7 +134,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def close(self) -> None:
-        """Remove the configuration and the keys. Keep the data, because they could not be recovered."""
+        """Remove the generated configuration and TLS keys. Keep the data directory, which is irreplaceable."""
         await self._backups.stop_all()
         await self._directories.remove()
 
@@ -172,7 +173,10 @@ class Postgresql(ReplicatedType):
 
     @override
     async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
-        """Adopt the data in the named directory. The previous data are kept in a sibling directory."""
+        """Replace the data directory with the one that the administrator has named, keeping the old one aside.
+
+        Return the new database's system identifier, and the highest timeline used so far.
+        """
         self._disk.stop_withholding()
         await self.offline()
         settings = self._server.settings = self.read_settings(Settings)
@@ -190,7 +194,7 @@ class Postgresql(ReplicatedType):
         return self._sealed_at.data, used
 
     async def _discard_previous_data(self, primary: Replica) -> None:
-        """Discard data from before an adoption, but only once a primary is running with the adopted data."""
+        """Discard data that an administrator has superseded, but only once a primary runs with the new data."""
         settings, other = self.read_settings(Settings), self._backups.other_data
         if await other.is_discarded(settings, self.given_up):
             self._server.settings = settings
@@ -231,7 +235,6 @@ class Postgresql(ReplicatedType):
         self._stall, self._slot_problem, self._slots_due_s = StallDetector(running_time_s()), "", 0.0
 
     async def _wait_until_consistent(self, primary: Replica) -> None:
-        """Wait until a rebuilt standby is consistent. That can take long, and the keys may be rotated meanwhile."""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(READY_TIMEOUT_S):
@@ -262,7 +265,7 @@ class Postgresql(ReplicatedType):
 
     @property
     def _has_other_port(self) -> bool:
-        """Return True if the port has changed, so the server must restart. All replicas need the same port."""
+        """True if the port has changed. The server must then restart, because all replicas need the same port."""
         return self._server.settings.port != self.read_settings(Settings).port
 
     @override
@@ -271,7 +274,6 @@ class Postgresql(ReplicatedType):
         await self.offline()
 
     async def _start_standby(self) -> None:
-        """Start the server as a standby without a primary."""
         await self._directories.require_usable(await self._renew_settings())
         await self._server.require_unused(self._server.settings)  # after `pg_ctl restart`, it reads the same files
         await self._config.write(readers=True)
@@ -305,7 +307,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def seal(self) -> None:
-        """Stop the standby from receiving WAL. From now on, it cannot log in to any primary."""
+        """Detach the standby from its primary before a failover, so that it can receive no more WAL."""
         self._followed, self._streams = None, False
         if not self._is_standby:
             await self.offline()
@@ -330,7 +332,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Return False if the data are incomplete, or if the standby cannot catch up from its primary."""
+        """Return False if the replica needs a rebuild: its data is incomplete, or it cannot catch up."""
         if not self._server.running:
             return (await self._directories.inspect(self._server.settings)).usable
         is_current = self._streams and self._logins.is_final(self._config.current.login)
@@ -442,7 +444,6 @@ class Postgresql(ReplicatedType):
             raise ResourceFailed(f"this replica did not become primary: {problem}") from problem
 
     async def _sealed_generation(self) -> int:
-        """Seal this standby, and return the generation of its newest change."""
         await self.seal()
         position = await self.position()
         if position is None:
@@ -469,7 +470,7 @@ class Postgresql(ReplicatedType):
         return control.generation
 
     async def _promote(self, generation: int, previous: int) -> int:
-        """Promote the server, with commits still blocked. Return the LSN after a change of the new generation."""
+        """Promote the server, with commits still blocked. Return the LSN after a write on the new timeline."""
         self._is_primary, self._is_standby, self._followed, self._primary_problem = True, False, None, ""
         self._history = HistoryArchiver(self.context, self._server, generation)
         if previous > generation:
@@ -490,7 +491,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
-        """Change the synchronous standbys."""
+        """Make each commit wait for `copies` of the standbys on the nodes `members`. Return the flush position."""
         try:
             await self._config.check()
             await self._sync_standbys.configure(members, copies)
@@ -503,7 +504,10 @@ class Postgresql(ReplicatedType):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the standbys that have caught up. Also run the primary's housekeeping, which is due every second."""
+        """Return the WAL position of each standby that is in sync, by node name.
+
+        The resource host calls this every second, so it also runs the primary's periodic maintenance.
+        """
         assert self.promotion is not None
         try:
             followers = await self._sync_standbys.followers()
@@ -529,7 +533,7 @@ class Postgresql(ReplicatedType):
         return {node: (self.promotion.generation, lsn) for node, lsn in followers.items()}
 
     async def _renew_logins(self) -> str:
-        """Renew the credentials. Return any problem with the replication logins, or ""."""
+        """Renew the replication credentials. Return a warning about the TLS settings, or "" if there is none."""
         await self._config.load_credentials()
         problem = await self._logins.problem()
         await self._logins.step_as_primary()
@@ -537,7 +541,7 @@ class Postgresql(ReplicatedType):
 
     @override
     def details(self) -> ReplicaDetails:
-        """Return the lags that a primary has measured or the progress of a standby, and what is pending a restart."""
+        """Return status details: replication lag or standby progress, backup times, and pending restarts."""
         raised = (name for name in self._server.raised_limits if name not in self._reconfigurer.pending)
         pending = (*raised, *self._reconfigurer.pending) if self._server.running else ()
         details = ReplicaDetails(pending=pending, backups=self._backups.times, backup_problem=self._backups.problem)
@@ -552,7 +556,7 @@ class Postgresql(ReplicatedType):
 
     @override
     def problem(self) -> str:
-        """Return why a standby does not respond or follow, or what endangers a primary's commits."""
+        """Return a warning if a standby does not replicate, or a primary's commits are at risk. Otherwise ""."""
         if self._is_primary:
             return self._sync_standbys.problem or self._primary_problem
         if not self._is_standby:

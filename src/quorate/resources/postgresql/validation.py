@@ -65,7 +65,7 @@ def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], 
 
 
 def static_errors(settings: Settings) -> str:
-    """Return the errors that a dry run cannot find, because they show only with standbys or real memory use."""
+    """Return the errors in the settings that a dry run cannot detect, such as too few WAL senders, or "" if none."""
     given, faults = {name.lower(): value for name, value in settings.parameters.items()}, list[str]()
     for name, minimum in _MINIMUMS.items():
         if name in given and not (given[name].isdecimal() and int(given[name]) >= minimum):
@@ -99,7 +99,7 @@ def parse_dry_run(output: str) -> str:
 
 
 async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...]:
-    """Validate the properties that PostgreSQL and pgBackRest read. Return no checks if this node lacks their user."""
+    """Validate the properties with PostgreSQL and pgBackRest. Return () if the database's OS user is missing."""
     try:
         user = pwd.getpwnam(settings.user)
     except KeyError:

@@ -1,8 +1,8 @@
 """The ACL users of a Redis server, and the TLS files with which replicas authenticate (decision 0226).
 
-A server has three users. Clients are the user `default`, with the resource's password. Replicas have a password that
-comes with the resource's CA, and send it only over TLS. The cluster's password is new at each start, and is sent only
-over the Unix socket in the data directory.
+A server has three users. Clients are the user `default`, with the resource's password. Replicas have a password that is
+issued together with their certificates, and send it only over TLS. The cluster's password is new at each start, and is
+sent only over the Unix socket in the data directory.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def acl_lines(
 
 
 class KeyFiles:
-    """The certificate and key files of one server. Only its user can read them."""
+    """Writes and removes the certificate, key and password files of one Redis server. Only its user can read them."""
 
     def __init__(self, resource_id: str) -> None:
         self._directory = RUN_DIRECTORY / resource_id
@@ -78,7 +78,7 @@ class KeyFiles:
         """The password of the cluster's user, for an administrator of the node."""
 
     async def write(self, user: str, credentials: Credentials, password_file: str) -> None:
-        """Write all files. Raise CannotComeOnlineHere or ResourceFailed."""
+        """Write the CA, certificate and password files. Raise CannotComeOnlineHere or ResourceFailed."""
         texts = {
             self.ca_file: credentials.authorities,
             self.certificate_file: credentials.certificate + credentials.key,
@@ -98,7 +98,7 @@ class KeyFiles:
         await self._run(work)
 
     async def remove(self) -> None:
-        """Remove all files. Raise ResourceFailed."""
+        """Remove the CA, certificate and password files. Raise ResourceFailed."""
         if self._may_exist:
             await self._run(lambda: shutil.rmtree(self._directory, ignore_errors=True))
             self._may_exist = False

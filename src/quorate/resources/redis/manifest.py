@@ -85,7 +85,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of the resource, as typed values."""
+    """The type-specific properties of a Redis resource, as typed values."""
 
     data_folder: str
     take_over: bool

@@ -1,8 +1,8 @@
 """The resource type Redis: one primary, which clients use, and replicas on other nodes.
 
 Redis replication is asynchronous, and no setting can change that. So this type cannot guarantee that an acknowledged
-write survives, and says so in its manifest. It does rank the replicas reliably: the cluster never prefers stale data
-just because their server has been running longer (`redis.state`).
+write survives, and says so in its manifest. It does rank the replicas reliably: the cluster never prefers a stale
+replica just because it has been running longer (`redis.state`).
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Redis(ReplicatedType):
 
     @override
     async def open(self) -> None:
-        """Prepare this instance. Nothing runs yet."""
+        """Create the helpers that manage this replica, without starting Redis."""
         self._server = Server(self.context, self.read_settings(Settings), self._on_exit)
         self._tls_migration = TlsMigration(self._server)
         self._access_problem = ""
@@ -61,7 +61,7 @@ class Redis(ReplicatedType):
         self._replid = ""
         """The replication ID that the standby had at the last check."""
         self._marked = RedisState(data="")
-        """The primary's state after it wrote its last mark."""
+        """The primary's state after it last incremented the version counter (`RedisState.mark`)."""
         self._stopped_at: ReplicaPosition | None = None
         """The position of the stopped server, if it is known."""
 
@@ -138,11 +138,10 @@ class Redis(ReplicatedType):
         await self._follow(primary)
 
     async def _is_outdated(self) -> bool:
-        """Return True if the server runs with properties that have changed since its start."""
         return self._server.running and await self._server.needs_restart(self.read_settings(Settings))
 
     async def _must_stop(self, state: RedisState | None) -> bool:
-        """Return True if a standby has lost its data, or if its primary has stopped and properties have changed."""
+        """Return True if a standby has lost its data, or if replication broke off and properties have changed."""
         if state is None:
             return not await self._server.has_data()
         previous, self._replid = self._replid, state.replid
@@ -162,7 +161,7 @@ class Redis(ReplicatedType):
 
     @override
     def details(self) -> ReplicaDetails:
-        """Report a stall if a standby cannot reach its primary."""
+        """Return status details, which name the primary if this standby has been unable to reach it for a while."""
         primary = self._followed if self._is_standby else None
         if primary is None or running_time_s() - self._connected_s < CONNECT_STALL_S:
             return ReplicaDetails()
@@ -175,10 +174,7 @@ class Redis(ReplicatedType):
             await self._server.follow(primary.address if primary is not None else None, plaintext=plain)
 
     async def _is_connected(self, state: RedisState | None) -> bool:
-        """Return False if the standby reports that its link is down.
-
-        During its first full resync, it has no `state`.
-        """
+        """Return False if the standby reports that its link is down. `state` is None in its first full resync."""
         if state is not None:
             return state.is_synchronized or state.is_resyncing
         try:
@@ -188,7 +184,7 @@ class Redis(ReplicatedType):
         return "master_link_status:up" in info or "master_sync_in_progress:1" in info
 
     async def _check_access(self, state: RedisState | None) -> None:
-        """Renew the credentials, and migrate to TLS. If that fails, the replica still reports its position."""
+        """Renew the credentials, and migrate to TLS. Errors are only recorded, so the position is still reported."""
         server, primary = self._server, self._followed
         if primary is not None and await self._is_connected(state):
             self._connected_s = running_time_s()
@@ -216,7 +212,7 @@ class Redis(ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Return False if there are no data. In all other cases, Redis resyncs on its own."""
+        """Return False (needs a rebuild) only if the replica has no data. Otherwise Redis resyncs automatically."""
         return self._server.running or await self._server.has_data()
 
     # ---------------------------------------------------------------- position
@@ -259,7 +255,7 @@ class Redis(ReplicatedType):
 
     @override
     def problem(self) -> str:
-        """Return why a running server does not report its state, or why its replication is insecure."""
+        """Return a warning if the server does not report its state or replicates insecurely, or else ""."""
         server = self._server
         if not (self._is_primary or self._is_standby):
             return ""
@@ -273,7 +269,6 @@ class Redis(ReplicatedType):
         return self._access_problem
 
     async def _restart_standby(self) -> None:
-        """Restart a standby that has exited, if it has data. If that fails, the next check retries."""
         followed = self._followed
         if not await self._server.has_data():
             return
@@ -285,7 +280,7 @@ class Redis(ReplicatedType):
             raise
 
     async def _mark(self, state: RedisState) -> RedisState:
-        """Write a new mark into the primary's data, if they have changed or the last mark was overwritten."""
+        """Increment the version counter in the primary's data, if the data changed or the counter was overwritten."""
         marked, is_secured = self._marked, self._server.is_secured
         written = replace(marked, mark=marked.mark + 1, is_secured=is_secured)
         if state.is_lost or state.stamp != marked.stamp:
@@ -301,7 +296,7 @@ class Redis(ReplicatedType):
         return await self._read_mark(written)
 
     async def _read_mark(self, written: RedisState) -> RedisState:
-        """Return the state after a mark was written. A client may already have overwritten the mark."""
+        """Read the state back after writing the version counter. A client may already have overwritten it."""
         state = await self._server.state()
         if state is None:
             raise ResourceFailed("Redis does not respond any more")
@@ -333,7 +328,7 @@ class Redis(ReplicatedType):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Return the current position. Redis always replicates asynchronously, so the arguments have no effect."""
+        """Return the current position. `members` and `copies` are ignored: Redis replicates asynchronously."""
         position = await self.position()
         if position is None:
             raise ResourceFailed("Redis does not respond")
@@ -341,7 +336,7 @@ class Redis(ReplicatedType):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the replicas that follow this primary."""
+        """Return the position of each replica that is streaming from this primary, by node name."""
         state, marked = await self._server.state(), self._marked
         if state is None:
             raise ResourceFailed("Redis does not respond")
@@ -380,7 +375,6 @@ class Redis(ReplicatedType):
         return True
 
     async def _start(self) -> None:
-        """Start the server as a replica without a primary."""
         self._server.settings = self.read_settings(Settings)
         self._followed = self._stopped_at = None
         await self._server.start()
@@ -405,7 +399,6 @@ class Redis(ReplicatedType):
 
 @contextlib.contextmanager
 def _as_failure() -> Iterator[None]:
-    """Convert `CommandFailed` into ResourceFailed."""
     try:
         yield
     except CommandFailed as problem:

@@ -38,9 +38,9 @@ NO_PRIMARY: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
 SOCKET: Final = "quorate.socket"
 SECURED_MARKER: Final = "quorate.secured"
-"""The marker file in the data directory that forbids replication without TLS (`Changeover`)."""
+"""The marker file in the data directory that forbids replication without TLS (see `TlsMigration`)."""
 NO_STATE_ERROR: Final = "Function not found"
-"""Part of the error from a server whose data lack the cluster's function, and so have no identity."""
+"""Part of the error that Redis returns if the function `quorate_state`, which identifies the dataset, is missing."""
 FOREIGN_STATE_ERROR: Final = "script with write flag"
 """Part of the error that Redis returns if a client has replaced the cluster's function with one that may write."""
 WRITE_IDENTITY: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_IDENTITY)
@@ -73,7 +73,8 @@ class Server:
         self._started_with = ""
         """The password that the running server expects. The property may already have a new one."""
         self.is_secured = True
-        """False if the running server may still replicate with release 2 servers."""
+        """False if the running server may still replicate without TLS, for servers that an older Quorate has
+        started."""
         self.follows_plaintext = False
         """True if the running server follows its primary without TLS."""
         self.files = KeyFiles(context.resource_id)
@@ -150,12 +151,12 @@ class Server:
             raise ResourceFailed(fault)
 
     async def listening_fault(self) -> str:
-        """Report an address on which the running server does not listen, or return ""."""
+        """Describe a configured address on which Redis does not listen, or return "" if it listens on all."""
         fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
         return fault and f"Redis {fault}"
 
     async def _prepare(self) -> bool:
-        """Check the binaries and the data directory. Return True if the data are secured. New data always are."""
+        """Check the binaries and the data directory. Return True if replication requires TLS, as for new data."""
         result = await self._call(shell_command(PREPARE, self.settings.data_folder))
         if result.exit_code == NO_TLS:
             raise CannotComeOnlineHere(
@@ -240,7 +241,7 @@ class Server:
         self._credentials = current
 
     async def secure(self) -> None:
-        """Permanently disable replication with the clients' password. Raise CommandFailed."""
+        """Permanently disable unencrypted replication, which uses the clients' password. Raise CommandFailed."""
         if self.is_secured:
             return
         if self.follows_plaintext:
@@ -253,9 +254,9 @@ class Server:
         self.is_secured = True
 
     async def follow(self, address: str | None, *, plaintext: bool = False) -> None:
-        """Follow the primary at `address`, or none.
+        """Replicate from the primary at `address`, or from none if that is None. Raise CommandFailed.
 
-        With `plaintext`, connect without TLS, like release 2. Raise CommandFailed.
+        With `plaintext`, connect without TLS, for a primary that an older Quorate has started.
         """
         assert self._credentials is not None
         if plaintext != self.follows_plaintext:
@@ -270,7 +271,7 @@ class Server:
         await self.send("REPLICAOF", *((address, str(port)) if address else NO_PRIMARY))
 
     async def state_at(self, address: str, *, plaintext: bool) -> RedisState | None:
-        """Query the state of the server at `address`. With `plaintext`, connect without TLS. Raise CommandFailed."""
+        """Query the replication state of a remote Redis, over TLS unless `plaintext`. Raise CommandFailed."""
         assert self._credentials is not None
         if plaintext:
             options, password = ["-p", str(self.settings.port)], self._started_with
@@ -306,7 +307,7 @@ class Server:
         return result.output
 
     async def state(self) -> RedisState | None:
-        """Return the state of the data, or None if there are none yet or the server does not respond."""
+        """Return the server's dataset id and replication position, or None if it has no data or does not respond."""
         try:
             state = await self._stored_state() or await self._lost_state()
         except CommandFailed as problem:
@@ -316,7 +317,6 @@ class Server:
         return state
 
     async def _stored_state(self) -> RedisState | None:
-        """Return the state from the cluster's function, or None if that is missing or replaced. Raise CommandFailed."""
         try:
             state = parse_state(await self.send(*READ_COMMAND))
         except CommandFailed as problem:
@@ -336,7 +336,7 @@ class Server:
         return infer_lost_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
-        """Store the identity, generation and mark, even if Redis rejects writes from clients. Raise CommandFailed."""
+        """Store the dataset id and version in Redis, even if `maxmemory` blocks writes. Raise CommandFailed."""
         self._known = state
         try:
             await self.send(*state.store_command())
@@ -349,7 +349,7 @@ class Server:
                 await self.send("CONFIG", "SET", *limits)
 
     async def kill_script(self) -> None:
-        """Query the state, and kill a client's script if it makes Redis reply BUSY to all commands."""
+        """Kill any long-running client script that makes Redis reply BUSY. As a last resort, restart Redis."""
         for _ in range(KILL_ATTEMPTS):  # a script stops shortly after the reply
             if await self.state() is not None or not self.refusal.startswith("BUSY"):
                 return
@@ -372,7 +372,6 @@ class Server:
         return True
 
     async def _shut_down(self) -> None:
-        """Send SHUTDOWN until the server exits. It refuses while it is writing a new copy of its data to disk."""
         refusal = ""
         while not self._ended.is_set():
             try:

@@ -1,11 +1,13 @@
 """A Redis server's replication state, kept in a Redis function that is persisted and replicated with the data.
 
-The replication offset starts over after each restart, so it says little about the data. The primary therefore also
-writes a *mark*, a counter, into its data about once a second if they have changed. Marks increase within a generation.
-They are kept in a function because `FLUSHALL` deletes keys, but not functions.
+The replication offset starts over after each restart, so it cannot rank replicas. The function therefore holds a
+dataset id, the *generation*, which increases with each promotion, and the *mark*, a version counter. The primary
+increments the mark about once a second if the data has changed. A function is used because `FLUSHALL` deletes keys, but
+not functions.
 
 If the function is deleted or replaced, the state is *lost*, on the replicas too. The primary writes it again. Until
-then, a server reports only what it is sure to have, so it never wins against a newer replica that knows its state.
+then, a server reports only a lower bound of its position, so it never wins against a newer replica that knows its
+state.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ _FIRST_LINE: Final = re.compile(r"([0-9a-f]{32}) ([0-9]{1,18}) ([0-9]{1,18})")
 
 
 class RedisState(LocalValue, kw_only=True):
-    """The identity, position and replication status of a server's data."""
+    """A Redis server's dataset id, replication position and link status."""
 
     data: str
     generation: int = 0
@@ -45,13 +47,13 @@ class RedisState(LocalValue, kw_only=True):
     is_lost: bool = False
     """True if the function is missing or was replaced. The real generation and mark may then be higher."""
     is_secured: bool = False
-    """True if the primary has recorded that all replicas use TLS (`Changeover`)."""
+    """True if the primary has recorded that all replicas use TLS (see `TlsMigration`)."""
     offset: int = 0
     """The replication offset: the bytes sent to replicas, or received from the primary, since the start."""
     replid: str = ""
     """The replication ID. It changes whenever a primary starts."""
     changes: int = 0
-    """A counter that differs if the data have changed (`rdb_changes_since_last_save`)."""
+    """A counter that changes with every write (`rdb_changes_since_last_save`)."""
     is_replica: bool = False
     aof_enabled: bool = True
     """False if the append-only file has been turned off."""
@@ -69,21 +71,21 @@ class RedisState(LocalValue, kw_only=True):
 
     @property
     def stamp(self) -> tuple[str, int, int]:
-        """Return the identity, generation and mark, which only the primary's resource may change."""
+        """Return the dataset id and the two version counters, which only the cluster may change, on the primary."""
         return self.data, self.generation, self.mark
 
     def can_follow(self, previous: RedisState) -> bool:
-        """Return False if no primary could have written this state after `previous`."""
+        """Return False if the dataset id changed or its version went back under one primary, which is tampering."""
         return self.replid != previous.replid or (self.data == previous.data and self.stamp >= previous.stamp)
 
     def store_command(self) -> tuple[str, ...]:
-        """Return the `FUNCTION LOAD` command that stores the identity, generation and mark."""
+        """Return the `FUNCTION LOAD` command that stores the dataset id and version counters in Redis."""
         code = LIBRARY.format(data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured)
         return ("FUNCTION", "LOAD", "REPLACE", code)
 
 
 def parse_state(text: str) -> RedisState | None:
-    """Parse the state that a server has reported. Return None if a client has replaced the function."""
+    """Parse the output of the Redis function `quorate_state`. Return None if a client has replaced it."""
     try:
         return _parse_state(text)
     except (ValueError, KeyError):
@@ -91,10 +93,10 @@ def parse_state(text: str) -> RedisState | None:
 
 
 def infer_lost_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
-    """Return what a server without the function is sure to have, or None if it may have lost its data too.
+    """Estimate the state of a server whose function `quorate_state` is gone, from its INFO output `details`.
 
-    `known` is the last state since the server started. `stored_identity` is the identity from the file next to the
-    data.
+    The position is a lower bound. Return None if the server may have lost its data too. `known` is the last valid state
+    since the server started. `stored_identity` is the dataset id that was saved in the data directory.
     """
     state = parse_state(f"{known.data if known else stored_identity} 0 0\n{details}")
     if state is None or (state.is_replica and not state.aof_enabled):

@@ -1,9 +1,10 @@
-"""Keeps replication working while some nodes still run Redis the way release 2 does (decision 0226).
+"""Migrates Redis replication from plaintext to TLS during a rolling upgrade of Quorate (decision 0226).
 
-A release 2 server has no TLS, and replicates with the clients' password. A newer server does the same only if release 2
-created its data, and only until the data are *secured*. The primary secures them once no replica has connected without
-TLS for some time, and the replicas learn that from its data. This is irreversible. So an attacker cannot make a secured
-replica send the clients' password, for example by blocking the TLS port.
+A Redis server that Quorate's release 2 has started has no TLS, and replicates with the clients' password. A newer
+server does the same only if release 2 created its data, and only until the dataset is marked as TLS-only (*secured*).
+The primary sets that mark once no replica has connected without TLS for some time, and it reaches the replicas through
+replication. This is irreversible. So an attacker cannot make such a replica send the clients' password, for example by
+blocking the TLS port.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ CONNECTION_TIMEOUT_S: Final = 0.5
 
 
 class TlsMigration:
-    """Decides whether one server still replicates without TLS."""
+    """Decides whether a Redis server must still replicate without TLS, for peers from before an upgrade."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -39,11 +40,11 @@ class TlsMigration:
         )
 
     def begin_as_primary(self) -> None:
-        """Restart the grace period in which release 2 replicas can find this primary."""
+        """Restart the period in which a new primary still accepts replicas that connect without TLS."""
         self._needed_s, self.plaintext_replicas = running_time_s(), 0
 
     async def check_primary(self) -> None:
-        """Secure the data if no replica needs the clients' password anymore. Raise NoAnswer."""
+        """On the primary, make TLS mandatory once no replica has used plaintext for a while. Raise CommandFailed."""
         if self._server.is_secured:
             return
         replicas = await self._server.send("CLIENT", "LIST", "TYPE", "replica")
@@ -55,7 +56,6 @@ class TlsMigration:
 
 
 async def _accepts(address: str, port: int) -> bool:
-    """Return True if the port accepts a TCP connection. Nothing is sent."""
     try:
         async with asyncio.timeout(CONNECTION_TIMEOUT_S):
             _, writer = await asyncio.open_connection(address, port)

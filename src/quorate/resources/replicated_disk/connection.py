@@ -1,6 +1,6 @@
 """Set the shared secret of a DRBD connection through generic netlink (linux/drbd_genl.h).
 
-drbdsetup accepts the secret only as an argument, which every user can read. With it, a user could obtain the data.
+drbdsetup accepts the secret only as an argument, which every user can read. With it, a user could read the disk.
 """
 
 from __future__ import annotations
@@ -56,7 +56,6 @@ def _send_command(command: int, context: bytes, settings: bytes) -> None:
 
 
 def _request(kernel: socket.socket, family: int, command: int, body: bytes) -> bytes:
-    """Send one request. Return the response without its two headers."""
     kernel.send(netlink.build(family, netlink.REQUEST, 1, struct.pack("=BBH", command, 1, 0) + body))
     (response,) = netlink.parse(kernel.recv(1 << 16, socket.MSG_DONTWAIT))  # the kernel responds during `send`
     if response.kind == netlink.ERROR:

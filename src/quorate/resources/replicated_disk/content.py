@@ -41,14 +41,14 @@ class Metadata(LocalValue, kw_only=True):
     size_bytes: int = 0
     """The size of the replicated device."""
     identity: int = 0
-    """The identity that the data got at their resource's first start. DRBD keeps it as the device UUID, but ignores
-    it."""
+    """The random dataset id that the resource assigned at its first start. It is stored as the device UUID, which
+    DRBD ignores."""
     is_up_to_date: bool = False
-    """False during a resync (Inconsistent), and if an administrator has marked the data Outdated."""
+    """False during a resync (Inconsistent), and if an administrator has marked the disk Outdated."""
 
 
 class DiskContent(LocalValue, kw_only=True):
-    """What a node finds on its backing disk."""
+    """The size, DRBD metadata and file system signatures of a node's backing disk."""
 
     size_bytes: int
     metadata: Metadata | None = None
@@ -57,7 +57,7 @@ class DiskContent(LocalValue, kw_only=True):
 
     @property
     def usable_bytes(self) -> int:
-        """Return the size that is left after the metadata, which take one bit per block plus 36 KiB."""
+        """Return the disk's size minus DRBD's metadata, which takes one bit per block plus 36 KiB."""
         whole = self.size_bytes // BLOCK_BYTES
         return (whole - -(-whole // (8 * BLOCK_BYTES)) - 9) * BLOCK_BYTES
 
@@ -68,7 +68,7 @@ class DiskContent(LocalValue, kw_only=True):
 
 
 def parse_metadata(block: bytes) -> Metadata | None:
-    """Parse the DRBD 8 metadata in the last full block of a disk. Return None if there are none."""
+    """Parse the DRBD 8 metadata in the last full block of a disk. Return None if there is none."""
     sectors, current, base, *previous, identity, _, flags, magic = _HEADER.unpack_from(block)
     if magic not in _MAGIC_NUMBERS:
         return None
@@ -78,7 +78,7 @@ def parse_metadata(block: bytes) -> Metadata | None:
 
 
 def foreign_data_problem(content: DiskContent) -> str:
-    """Describe the existing data that must not be overwritten, and the remedy. Return "" if the disk is empty."""
+    """Return an error message if the disk has existing data that must not be overwritten, or "" if empty."""
     if content.is_empty:
         return ""
     if content.metadata is not None:
@@ -89,12 +89,13 @@ def foreign_data_problem(content: DiskContent) -> str:
 def choose_resync(
     content: DiskContent, device: str, source: Metadata, *, has_failed: bool, takes_over: bool
 ) -> Literal["changes", "everything"]:
-    """Choose a partial or full resync from `source`. Raise CannotComeOnlineHere if the disk must not be changed.
+    """Choose a partial (`changes`) or full (`everything`) DRBD resync from the disk that `source` describes.
 
-    `has_failed` is True if this disk has reported an error, or if an earlier attempt to prepare it was interrupted.
+    Raise CannotComeOnlineHere if the local disk must not be overwritten. `has_failed` is True if it has reported an
+    error, or if an earlier attempt to prepare it was interrupted.
 
-    On its own, DRBD refuses unrelated data forever. And for distantly related data, it resyncs only the blocks in its
-    bitmap, although others differ too. So a partial resync is used only in the two cases in which the bitmap is
+    The choice is not left to DRBD, which refuses unrelated data forever. And for distantly related data, it resyncs
+    only the blocks in its bitmap, although others differ too. So a partial resync is used only where the bitmap is
     complete.
     """
     if content.usable_bytes < source.size_bytes:

@@ -1,4 +1,4 @@
-"""The protocol through which the resource type drives DRBD and the backing disk. The simulation has a fake."""
+"""The interface through which Replicated Disk controls DRBD and the backing disk. Simulations use a fake."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from quorate.resources.replicated_disk.content import DiskContent, Metadata
 from quorate.resources.replicated_disk.pair import Position
 
 LocalState = Position | int | Literal["new", "failed"]
-"""The local state on a node's system disk: its replica's last position as primary, or that it has no usable data.
+"""What a node's state file says about its DRBD replica: its last position as primary, or that it has no usable data.
 
-A number is the identity of data that this node has started to create."""
+An int is the id of a dataset whose creation has started but not finished."""
 
 
 class Device(Protocol):
@@ -26,7 +26,7 @@ class Device(Protocol):
         ...
 
     def disk_hang(self) -> str:
-        """Return a message if the backing disk hangs, or ""."""
+        """Return an error message if I/O on the backing disk hangs, or "" if it does not."""
         ...
 
     async def detach(self) -> None:
@@ -34,7 +34,7 @@ class Device(Protocol):
         ...
 
     async def content(self) -> DiskContent:
-        """Return what is on the disk. The device must be down. Raise if something else is using the disk."""
+        """Read the backing disk's size, metadata and signatures. Raise if it is in use. DRBD must be down."""
         ...
 
     async def metadata(self) -> Metadata | None:
@@ -42,15 +42,15 @@ class Device(Protocol):
         ...
 
     async def prepare(self, identity: int, *, keeps_data: bool) -> None:
-        """Write the data's identity to the disk, in new metadata unless `keeps_data`. The device must be down."""
+        """Write the dataset id into the DRBD metadata, recreating that unless `keeps_data`. DRBD must be down."""
         ...
 
     async def read_state(self) -> LocalState:
-        """Return the local state. It is "failed" once a write has failed that may have reached the peer's disk."""
+        """Read the replica's state file. It says "failed" after a write error, as the peer may have that write."""
         ...
 
     async def write_state(self, state: LocalState) -> None:
-        """Replace the local state, and return once it is durable."""
+        """Overwrite the replica's state file on the system disk, and return once it is durable."""
         ...
 
     async def up(self) -> None:

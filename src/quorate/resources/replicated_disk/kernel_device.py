@@ -50,7 +50,7 @@ class _StoredState(Value, frozen=True, kw_only=True):
 
 
 class KernelDevice(Device):
-    """One DRBD device. `settings` returns the current properties, and `note` is the path of the local state file."""
+    """Controls one DRBD device. `settings` returns the current properties, and `note` is the state file's path."""
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
         self._context, self._current_settings, self._state_file = context, settings, note
@@ -201,7 +201,6 @@ class KernelDevice(Device):
         USERMODE_HELPER.write_text(str(handler))
 
     async def _remove_leftover(self) -> None:
-        """Remove any leftover of this resource's device, such as one that was forced down while in use."""
         if self._is_own():
             await self.down()
             if (left := drbd.read_status(self._settings.minor)) is not None:
@@ -293,7 +292,7 @@ def version_fault(text: str) -> str:
 
 
 async def read_content(disk: str) -> DiskContent:
-    """Return what is on a disk that is not in use. Raises ResourceProblem."""
+    """Read the size, DRBD metadata and signatures of a disk that is not in use. Raises ResourceProblem."""
     content = await _on_disk(lambda path: _read_end(path, os.O_EXCL), disk)
     found = (await run("wipefs", "--noheadings", "--output", "TYPE", disk)).split()
     others = (one for one in found if one != "drbd" or content.metadata is None)  # DRBD 9's metadata differ

@@ -63,7 +63,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of the resource, as typed values."""
+    """The type-specific properties of a Replicated Disk, as typed values."""
 
     device: str
     minor: int
@@ -74,5 +74,5 @@ class Settings(msgspec.Struct, frozen=True):
     disk_timeout_ms: int
 
     def takes_over_from(self, node: str) -> bool:
-        """Return True if the administrator has named this node as the one with the valid data."""
+        """Return True if the property `take_over_from` names this node as the one with the valid DRBD data."""
         return (self.take_over_from or "").casefold() == node.casefold()

@@ -1,10 +1,11 @@
-"""The state that the primary shares with its standby through the cluster database, and the replicas' positions.
+"""The state that a DRBD primary shares with its standby through the cluster database, and their positions.
 
-Writes to a disk have no sequence numbers. So a position says only which replica has every acknowledged write:
+The replica with the highest *position* is promoted. Disk writes have no sequence numbers, so a position says only which
+replica has every acknowledged write. It is (generation, start count of the primary, rank), and the rank is:
 
-    (generation, start, FOLLOWS)    a standby that has been in sync with this start of the primary
-    (generation, start, LEADS)      the primary; after its clean stop, also a standby that was in sync until the end
-    (generation, start, OUTLASTS)   a standby that received writes after the primary's disk had failed
+- `FOLLOWS`: a standby that has been in sync since this start of the primary.
+- `LEADS`: the primary. After its clean stop, also a standby that was in sync until the end.
+- `OUTLASTS`: a standby that received writes after the primary's disk had failed.
 
 So a previous primary that responds is chosen again, unless it stopped cleanly or has lost its disk.
 """
@@ -22,7 +23,7 @@ INITIAL_POSITION: Final[Position] = (0, 0, FOLLOWS)
 
 
 class ConnectionOffer(Value, frozen=True, kw_only=True):
-    """The parameters and one-time secret for one DRBD connection. Nodes are named by address, which never changes."""
+    """The IP addresses, port and one-time secret that a DRBD primary publishes so that its standby can connect."""
 
     source: str
     target: str
@@ -34,27 +35,29 @@ class ConnectionOffer(Value, frozen=True, kw_only=True):
 
 
 class PairState(Value, frozen=True, kw_only=True):
-    """The shared state of the two replicas, kept as a stored value. Only the group's owner can change it."""
+    """The state that the two DRBD replicas share through the cluster database. Only the owner can write it."""
 
     identity: int = 0
-    """The identity of the data that the other fields describe. A cluster restore can bring back an older value."""
+    """The id of the dataset that the other fields describe. A restore of the cluster database can bring back an old
+    one."""
     standby: str = ""
     position: Position = INITIAL_POSITION
     """The position that the last primary assigned to `standby`."""
     invitation: ConnectionOffer | None = None
 
     def position_of(self, address: str, recorded: Position, *, has_diverged: bool) -> Position:
-        """Return the position of an up-to-date replica. `recorded` is its position from when it was last primary.
+        """Return the position by which the up-to-date DRBD replica at `address` is ranked for promotion.
 
-        `has_diverged` is True if DRBD's bitmap has blocks that only this replica has. On a standby, that happens only
-        if the primary's disk has failed. The primary records that too, but can lose power first.
+        `recorded` is its position from when it was last primary. `has_diverged` is True if DRBD's bitmap has blocks
+        that only this replica has. On a standby, that happens only if the primary's disk has failed. The primary
+        records that too, but can lose power first.
         """
         if address != self.standby or self.position <= recorded:
             return recorded
         return (*self.position[:2], OUTLASTS) if has_diverged and self.position[2] == FOLLOWS else self.position
 
     def offer_without_resync(self, addresses: set[str], position: Position) -> ConnectionOffer | None:
-        """Return the offer to connect without a resync, or None unless both replicas have this position."""
+        """Return the stored connection parameters if both replicas are at `position` (no resync), or else None."""
         found = self.invitation
         if found is None or found.ancestry is not None or {found.source, found.target} != addresses:
             return None

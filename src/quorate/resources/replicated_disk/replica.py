@@ -1,4 +1,4 @@
-"""The behavior of a Replicated Disk in both roles: tracking its position, connecting, and terminating."""
+"""The part of Replicated Disk that primary and standby share: position tracking, connecting and teardown."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PAIR_KEY: Final = "pair"
 
 
 class DiskReplica(ReplicatedType):
-    """The replica of one disk on this node."""
+    """The base class for this node's DRBD replica, with the behavior that primary and standby share."""
 
     _primary_position: Position | None = None
     """The position of this replica while it is primary."""
@@ -34,7 +34,7 @@ class DiskReplica(ReplicatedType):
     _connected_to = ""
     """The address of the node to which the device last started to connect."""
     _pair: PairState | None = None
-    """The stored value as it was last read or written."""
+    """The `PairState` as it was last read from or written to the cluster database."""
     _identity = 0
     """The identity of the data on the disk, as it was last read or written."""
     _must_start_alone = False
@@ -50,7 +50,7 @@ class DiskReplica(ReplicatedType):
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the position, or None if the disk has no up-to-date data."""
+        """Return the position that ranks this DRBD replica for promotion, or None if its disk is not up to date."""
         found = await self._own_position()
         self._must_start_alone = (
             found is not None and self._primary_position is None and self._in_sync_offer(found) is None
@@ -83,18 +83,22 @@ class DiskReplica(ReplicatedType):
 
     @override
     def must_start_alone(self) -> bool:
-        """Return True unless a primary stopped cleanly while both disks were in sync."""
+        """Return True if this replica must be promoted without waiting for the standby, which needs a resync.
+
+        That is always the case, unless the last primary stopped cleanly while both disks were in sync.
+        """
         return self._must_start_alone
 
     @override
     def problem(self) -> str:
-        """Return a message if the disk has failed or hangs, or ""."""
+        """Return a warning if the backing disk has failed or hangs, or "" if it works."""
         return self._problem or self.device.disk_hang()
 
     async def _status_of_primary(self) -> Status:
-        """Return the status of the device. If it is broken, fail without reporting anything about the standby.
+        """Return the primary's DRBD status. If its device or disk is broken, report that and raise ResourceFailed.
 
-        Otherwise the cluster would record that only this replica is in sync, and the standby could not take over.
+        The standby must not be reported as lost in that case. Otherwise the cluster would record that only this replica
+        is in sync, and the standby could not take over.
         """
         status, hang = self.device.status(), self.device.disk_hang()
         if hang and status is not None and status.is_in_sync and not self._is_standalone:  # the standby has every write
@@ -111,7 +115,7 @@ class DiskReplica(ReplicatedType):
         raise ResourceFailed(reason)
 
     async def _record_disk_failure(self, status: Status) -> None:
-        """Invalidate the position, unless this is the only up-to-date disk, which cannot have missed a write."""
+        """Mark this replica as failed, unless it has the only up-to-date disk, which cannot have missed a write."""
         if not self._is_standalone or status.peer_disk == "UpToDate":
             await self.device.write_state("failed")
 
@@ -128,7 +132,6 @@ class DiskReplica(ReplicatedType):
     # ---------------------------------------------------------------- the connection
 
     async def _connect(self, invitation: ConnectionOffer, *, discard_my_data: bool = False) -> None:
-        """Start connecting with this offer, unless the device is already doing so."""
         if self.device.status() is None:
             await self.device.up()
         status = self.device.status()

@@ -1,10 +1,10 @@
 """The resource type Replicated Disk. Decision 0267 gives the reason for each rule.
 
 1. A primary that loses its standby suspends I/O. It resumes only after the cluster has recorded that it runs alone.
-2. A shared secret is valid for one connection. So a standby rejoins only through `rebuild`, when no record relies on
-   it.
+2. A shared secret is valid for one connection. So a standby rejoins only through `rebuild`, while the cluster does not
+   consider it in sync.
 3. A connection is always dropped without notifying the peer.
-4. A primary raises its position before it starts (`pair`).
+4. A primary increases its position, which ranks it for promotion, before it starts (`pair`).
 5. A replica whose disk has failed has no position until it has completed a full resync.
 """
 
@@ -48,13 +48,13 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def has_data(self) -> bool:
-        """Return True if this node has created the data, or if `take_over_from` names it."""
+        """Return True if this node's disk was initialized by the resource, or if `take_over_from` names this node."""
         is_named = self.read_settings(Settings).takes_over_from(self.context.node)
         return is_named or isinstance(await self.device.read_state(), tuple)
 
     @override
     async def create(self) -> None:
-        """Take over the data on the disk, or initialize an empty disk."""
+        """Adopt the existing DRBD data on the backing disk, or initialize an empty disk."""
         settings, device = self.read_settings(Settings), self.device
         if await self._own_position() is not None:
             return
@@ -94,7 +94,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def online(self) -> None:
-        """Become primary: together with an in-sync standby, or alone if the cluster has recorded that."""
+        """Promote the DRBD device: connected to the in-sync standby, or standalone if the cluster allows that."""
         promotion, device = self.promotion, self.device
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
@@ -130,7 +130,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Set whether writes may continue if the standby is lost. While it is connected, DRBD always waits for it."""
+        """Let writes continue after the loss of the standby only if `copies` is 0. Return the primary's position."""
         status = await self._status_of_primary()
         assert self._primary_position is not None
         self._allow_standalone(not copies)
@@ -140,7 +140,10 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the standby if it is in sync. A primary that runs alone offers it a resync."""
+        """Return the standby's position by node name if it is in sync, or else an empty mapping.
+
+        A standalone primary also publishes connection parameters here, so that the standby can resync.
+        """
         status, peer = await self._status_of_primary(), self._peer
         if status.is_connected and self._offer is not None:
             await self._invalidate_secret()
@@ -155,7 +158,7 @@ class ReplicatedDisk(DiskStandby):
         return {}
 
     async def _record_standby(self, peer: Replica, *, is_in_sync: bool) -> Mapping[str, tuple[int, ...]]:
-        """Withdraw the offer. Once the standby is in sync, record its position, and only then report it."""
+        """Withdraw the connection offer. Store an in-sync standby's position before reporting it."""
         assert self._primary_position is not None
         if not is_in_sync:
             await self._write_pair(replace(self._pair or PairState(), invitation=None))
@@ -189,7 +192,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def offline(self) -> None:
-        """Take the device down. If the standby is in sync, give it this replica's position."""
+        """Demote the DRBD device and take it down. Record an in-sync standby as equally fit for promotion."""
         if self._primary_position is not None:
             await self._demote()
             status, peer = self.device.status(), self._peer

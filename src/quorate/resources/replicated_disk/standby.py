@@ -1,4 +1,4 @@
-"""The standby role of a Replicated Disk: following the primary, being sealed, and resyncing."""
+"""The standby role of a Replicated Disk: connecting to the primary, disconnecting, and resyncing."""
 
 from __future__ import annotations
 
@@ -30,19 +30,19 @@ class DiskStandby(DiskReplica):
 
     @override
     async def seal(self) -> None:
-        """Drop the connection. A primary that was connected suspends I/O."""
+        """Drop the DRBD connection, so that no more writes arrive. A primary that was connected suspends I/O."""
         self._primary = self._offer = None
         await self.device.disconnect()
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
-        """Keep the connection, or connect if both disks are in sync."""
+        """Stay connected to `primary`, or connect if no resync is needed. Disconnect if `primary` is None."""
         self._primary, self._is_rebuilt = primary, False
         await (self._follow() if primary is not None else self.seal())
 
     @override
     async def fits(self) -> bool:
-        """Return False if the data are not up to date, or if the primary has continued alone and offers a resync."""
+        """Return False if this disk needs a resync: it is not up to date, or the primary has continued without it."""
         if self._is_rebuilt:  # the cluster must learn of each rebuild before it orders the next one
             self._is_rebuilt = False
             return True
@@ -63,7 +63,7 @@ class DiskStandby(DiskReplica):
 
     @override
     async def rebuild(self, primary: Replica) -> None:
-        """Accept the primary's offer, and wait until DRBD has finished the resync."""
+        """Resync this disk from the primary, using the connection parameters that it has published, and wait."""
         self._primary = None
         await self.terminate()
         try:
@@ -96,7 +96,6 @@ class DiskStandby(DiskReplica):
             await self.device.sleep(RESYNC_POLL_INTERVAL_S)
 
     async def _accept(self, primary: Replica) -> None:
-        """Prepare the disk for a partial or full resync, and connect with the newest offer."""
         self._pair, device = await self._read_pair(), self.device
         if (invitation := self._offer_from(primary)) is None or invitation.ancestry is None:
             return
@@ -123,7 +122,6 @@ class DiskStandby(DiskReplica):
         return f"DRBD does not reach {primary.node}; let both nodes accept TCP port {self._offer.port} from each other"
 
     def _offer_from(self, primary: Replica) -> ConnectionOffer | None:
-        """Return the primary's offer of a resync, or None."""
         found = self._pair.invitation if self._pair is not None else None
         is_resync = found is not None and found.ancestry is not None
         return (

@@ -21,7 +21,7 @@ RESERVATION: Final = PropertyDefinition(
 
 
 async def reserve(context: Context, disk: str, mode: ReservationMode) -> None:
-    """Reserve a disk according to the property `reservation`. Raise ResourceProblem if the disk must not be used."""
+    """Take a SCSI-3 reservation on a disk, as `mode` demands. Raise ResourceProblem if it must not be used."""
     if mode == "off":
         return
     try:

@@ -47,7 +47,6 @@ START_TIMEOUT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
 RESPONSE_TIMEOUT_S: Final = 5.0
 PROGRAM_MISSING: Final = 127
-"""The shell's exit code for "command not found"."""
 
 SCRIPT: Final = read_script(__file__, "start-share")
 
@@ -74,7 +73,7 @@ ADDRESS: Final = PropertyDefinition(
 
 
 class FileShare(SandboxedService):
-    """A resource that consists of one file server for one directory."""
+    """The base class of resources that export one directory through a dedicated NFS or SMB server."""
 
     packages: ClassVar[tuple[str, ...]]
     """The Debian packages that contain the server."""
@@ -96,7 +95,6 @@ class FileShare(SandboxedService):
         """Return the command that runs the server in the foreground. `configuration` is the path of its file."""
 
     async def _environment(self) -> dict[str, str]:
-        """Return additional environment variables for `preparation`."""
         return {}
 
     @override
@@ -149,7 +147,7 @@ class FileShare(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server responds. Until the group has its address, the server only has to be listening."""
+        """Return True if the file server responds. While the node lacks the virtual IP, listening is enough."""
         if self._sandbox is None:
             return False
         if not self._sandbox.running:
@@ -165,7 +163,6 @@ class FileShare(SandboxedService):
 
     @property
     def _endpoint(self) -> tuple[str, int]:
-        """The address and port of the server, as this node sees them."""
         properties = self.context.properties
         return str(properties["address"] or "127.0.0.1"), int(str(properties["port"]))
 
@@ -175,7 +172,6 @@ class FileShare(SandboxedService):
         return ServerPorts(hosts, port, dual_stack=self.is_dual_stack)
 
     def _require_usable_address(self) -> None:
-        """Raise CannotComeOnlineHere if the server could not bind its address."""
         host, port = self._endpoint
         match bind_error(host if self.context.properties["address"] else ALL_IPV4, port):
             case 0:
@@ -190,7 +186,6 @@ class FileShare(SandboxedService):
                 raise CannotComeOnlineHere(f"the server cannot use {host} port {port}: {os.strerror(code)}")
 
     def _can_be_reached(self) -> bool:
-        """Return True if this node has the server's address."""
         host, port = self._endpoint
         with socket.socket(_family(host), socket.SOCK_DGRAM) as sock:
             try:
@@ -223,7 +218,6 @@ class FileShare(SandboxedService):
         return RUN_DIRECTORY / self.context.resource_id
 
     async def _write_configuration(self) -> str:
-        """Create the server's state directory on the disk, and write its configuration. Return that file's path."""
         directory = str(self.context.properties["folder"])
         try:
             return await DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S).run(

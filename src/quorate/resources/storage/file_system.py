@@ -2,9 +2,9 @@
 
 Only one node may use the disk at a time, because two writers would corrupt it. When a node's lease expires, the
 sentinel immediately blocks all further writes. But it is unknown whether an unreachable node is still writing. So the
-group fails over only after proof that the node is off (decision 0063).
+group fails over only once that node is confirmed to be off (decision 0063).
 
-If the disk supports reservations, the disk itself also rejects writes from other machines (decision 0172).
+If the disk supports SCSI-3 reservations, the disk itself also rejects writes from other machines (decision 0172).
 
 The file system can also be a network file system (NFS, SMB, SFTP). The kernel cannot shut such a file system down, so
 the sentinel force-unmounts it when the lease expires.
@@ -219,7 +219,6 @@ class FileSystem(ResourceType):
 
 
 def _mount_point_fault(directory: Path) -> str:
-    """Return why a directory is unsuitable as a mount point, or "". A missing one is created before the mount."""
     if directory == Path("/"):
         return "it is the root directory of the node; choose a directory such as /srv/data"
     if is_in_fstab(str(directory)):

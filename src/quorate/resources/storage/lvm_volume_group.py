@@ -2,7 +2,7 @@
 
 LVM records a machine's *system ID* in a volume group. LVM on all other machines then ignores the volume group, even at
 boot. `online` replaces the previous owner's system ID. That is only a label, not fencing: the resource's group fails
-over only after proof that the previous owner is off (decisions 0063 and 0172).
+over only once the previous owner is confirmed to be off (decisions 0063 and 0172).
 
 A tag marks the volume group as belonging to this resource. Without it, the volume group may belong to a machine outside
 the cluster, or hold this node's root file system. So the first start runs extra checks.
@@ -105,8 +105,6 @@ class _Volume(msgspec.Struct, frozen=True):
 
 
 class _Report(msgspec.Struct, frozen=True):
-    """LVM's report on one volume group."""
-
     vg: tuple[_Group]
     pv: tuple[_Disk, ...] = ()
     lv: tuple[_Volume, ...] = ()
@@ -188,7 +186,6 @@ class LvmVolumeGroup(ResourceType):
             raise ResourceFailed(str(problem)) from problem
 
     def _check_first_use(self, settings: Settings, report: _Report) -> None:
-        """Raise ResourceProblem if the volume group may be in use outside the cluster."""
         name = settings.volume_group
         if report.system_id not in ("", self._own_id, settings.former_system_id):
             raise CannotComeOnlineHere(  # the machine may be another node, where the group can start
@@ -223,7 +220,7 @@ class LvmVolumeGroup(ResourceType):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the disks are still reserved."""
+        """Return True if the volume group is activated, and this node still holds its disks' SCSI reservations."""
         for disk in self._disks:
             if problem := await self.context.reservations.fault(disk):
                 self.context.log(problem, level="warning")
@@ -253,7 +250,6 @@ class LvmVolumeGroup(ResourceType):
         return msgspec.json.decode(result.output, type=_FullReport).report[0]
 
     async def _change(self, command: Literal["vgchange", "lvchange"], *arguments: str, previous_id: str = "") -> None:
-        """Run an LVM command under this node's system ID. Raise ResourceFailed."""
         settings = f'global/system_id_source="lvmlocal" local/system_id="{self._own_id}" activation/monitoring=0'
         if previous_id:
             settings += f' local/extra_system_ids=["{previous_id}"]'

@@ -29,8 +29,6 @@ PLUG_PREFIX: Final = "plug:"
 
 
 class _Number(LocalValue):
-    """A numeric or duration setting of a fence device."""
-
     name: str
     option: str
     unit: str
@@ -38,7 +36,7 @@ class _Number(LocalValue):
     hint: str
 
     def text(self, device: NewFenceDevice | FenceDeviceView) -> str:
-        """Return the device's value, formatted as users type it."""
+        """Format this setting of a fence device as users type it."""
         return format_amount(getattr(device, self.name), self.unit)
 
 
@@ -177,7 +175,7 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
 
 
 def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
-    """Return the text and value of each numeric setting, and the problems. An empty field means the default."""
+    """Parse the numeric fields into (texts, values, problems). An empty field means the default."""
     texts, numbers, problems = dict[str, str](), dict[str, int](), list[Problem]()
     for one in _NUMBERS:
         shown = one.text(current) if current and one.text(current) != one.text(_DEFAULTS) else ""
@@ -192,13 +190,12 @@ def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str
 
 
 def _changed(wanted: NewFenceDevice, before: NewFenceDevice | FenceDeviceView) -> list[str]:
-    """Return the CLI options for the numeric settings in which `wanted` differs from `before`."""
     differing = (one for one in _NUMBERS if one.text(wanted) != one.text(before))
     return [word for one in differing for word in (one.option, one.text(wanted).replace(" ", ""))]
 
 
 def _parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
-    """Parse the entered agent parameters, and return them with the problems. Secrets have their own field."""
+    """Secrets are rejected here, because they have a separate field."""
     try:
         words = shlex.split(text)
     except ValueError:  # the user is still typing a quoted value

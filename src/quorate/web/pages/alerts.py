@@ -39,7 +39,7 @@ STORED_SECRET_HINT: Final = "is set, and never shown; if this field is empty, th
 
 
 class AlertRow(LocalValue):
-    """One alert."""
+    """A row of the table of alerts."""
 
     at: str
     what: str
@@ -50,7 +50,7 @@ class AlertRow(LocalValue):
 
 
 class AlertsPage(LocalValue):
-    """The receivers with their targets, and the latest alerts."""
+    """The content of the alerts page: the receivers with their targets, and the latest alerts."""
 
     receivers: tuple[tuple[AlertReceiverView, str], ...]
     alerts: tuple[AlertRow, ...]
@@ -69,7 +69,7 @@ def _row(summary: ClusterSummary, alert: AlertView) -> AlertRow:
 
 
 def new_receiver_dialog(here: str, form: Form) -> Dialog:
-    """Return the dialog that creates a receiver."""
+    """Return the dialog that creates an alert receiver."""
     wanted = _from_form(form, NewAlertReceiver(name=form.get("name", "").strip(), way="mail"))
     target = wanted.target or ("-" if "url" in wanted.secrets else "TARGET")
     options = _options(wanted, NewAlertReceiver(name="", way=wanted.way, target=wanted.target))
@@ -90,7 +90,7 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
 
 
 def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, form: Form) -> Dialog:
-    """Return the dialog that changes a receiver. An empty secret field keeps the stored secret."""
+    """Return the dialog that changes an alert receiver. An empty secret field keeps the stored secret."""
     current = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
     wanted = _from_form(form, current)
     return Dialog(
@@ -109,7 +109,6 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
 
 
 def _from_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
-    """Return the receiver with the form's values applied."""
     way = next((one for one, _ in _MODES if one == form.get("way")), current.way)
     return replace(
         current,
@@ -121,7 +120,7 @@ def _from_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
 
 
 def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[str]:
-    """Yield the CLI options that turn `current` into `wanted`. The CLI reads each secret from a file."""
+    """Yield the CLI options that turn `current` into `wanted`."""
     for name in _SETTINGS:
         if getattr(wanted, name) != getattr(current, name):
             yield from ("--mode" if name == "way" else f"--{name}", getattr(wanted, name) or "-")
@@ -130,7 +129,7 @@ def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[st
 
 
 def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[Field, ...]:
-    """Return the fields for the receiver's delivery mode. `stored` holds the names of the stored secrets."""
+    """`stored` holds the names of the secrets that are already set."""
     way, server_hint = wanted.way, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (

@@ -32,13 +32,13 @@ class AvailabilityPage(LocalValue):
     summary: str
     rows: tuple[AvailabilityRow, ...]
     last: str
-    """The last group on this page, or "" if this is the last page."""
+    """The pagination cursor: the last group on this page, or "" if this is the last page."""
 
 
 def availability_page(found: AvailabilityList, now: str, text: str, after: str) -> AvailabilityPage:
-    """Return the groups whose names contain `text`. `now` is the current month, such as 2026-12.
+    """Return one page of the availability table, for the groups whose names contain `text`.
 
-    The page starts after the group `after`.
+    `now` is the current month, such as 2026-12. The page starts after the group `after`.
     """
     wanted = [one for one in found.groups if text.casefold() in one.group.casefold()]
     begin = next((number for number, one in enumerate(wanted, 1) if one.group == after), 0)
@@ -61,7 +61,6 @@ def availability_row(one: GroupAvailabilityView) -> AvailabilityRow:
 
 
 def _add_months(month: str, step: int) -> str:
-    """Return the month that is `step` months later."""
     year, number = map(int, month.split("-"))
     later = 12 * year + number - 1 + step
     return f"{later // 12}-{later % 12 + 1:02}"

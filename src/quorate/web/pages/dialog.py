@@ -32,7 +32,7 @@ from quorate.web.pages.settings import (
 Form = Mapping[str, str]
 NODE_STOP_VERBS: Final = frozenset(("stop", "restart", "evict"))
 MOVE_BACK: Final = "move-back"
-"""The action that moves several groups back to their previous nodes."""
+"""The verb of the bulk action that moves groups back to their previous nodes."""
 SETTING_PREFIX: Final = "set:"
 """Name prefix of the form fields for a resource type's properties, which can have any name."""
 
@@ -53,11 +53,11 @@ class Field(LocalValue):
     is_long: bool = False
     """True if the input needs the full width, like a command."""
     section: str = ""
-    """The heading that this field shares with its neighbors."""
+    """The heading under which the field appears. Consecutive fields can share one."""
 
 
 class Dialog(LocalValue):
-    """The dialog for one change, with the values entered so far."""
+    """A confirmation dialog for one cluster operation: its form, its API request and the input so far."""
 
     title: str
     """What the change does, such as `Take {} offline`. The object's name replaces `{}`."""
@@ -66,7 +66,7 @@ class Dialog(LocalValue):
     path: str
     """The API path."""
     here: str
-    """The path of this dialog."""
+    """The URL path of this dialog."""
     back: str
     """The path of the page to return to afterwards."""
     command: str
@@ -86,17 +86,17 @@ class Dialog(LocalValue):
     ends_object: bool = False
     """True if the change deletes the object, and with it its page."""
     undo: str = ""
-    """The path of a dialog that undoes the change. If empty, the history may still be able to revert it."""
+    """The URL path of a dialog that undoes the change. If empty, a revert from the history may still work."""
     has_change_id: bool = True
     """False if the console cannot choose the change id, because another node executes the change."""
     has_override: bool = False
-    """True if the user can force the change although something forbids it."""
+    """True if the user can force the change past a safety check."""
     problems: tuple[Problem, ...] = ()
-    """Validation errors in the fields, which prevent a request to the cluster."""
+    """Validation errors in the form fields. If there are any, no request is sent to the daemon."""
     fenced_node: str = ""
-    """The node that the change powers off. The consequences shown are those of losing it."""
+    """The node that the change powers off. The dialog previews the loss of this node."""
     undoes: tuple[ValueChanges, ...] = ()
-    """The values of the past change that this one reverts."""
+    """For a revert dialog, the old and new values of the change that is being reverted."""
 
     @property
     def what(self) -> str:
@@ -105,7 +105,7 @@ class Dialog(LocalValue):
 
 
 def action_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
-    """Return the dialog for an action on an object, or None if there is no such action."""
+    """Return the dialog for an action on a group, node or resource, or None if there is no such action."""
     found = next((one for one in ACTIONS.items() if one[0] == (kind, verb)), None)
     if found is None:
         return None
@@ -154,7 +154,6 @@ def _action_dialog(
 
 
 def _votes_left(summary: ClusterSummary, node: str) -> str:
-    """Return a sentence on how many voters would be up without this node."""
     store = summary.status.store
     if node not in store.voters_up:
         return ""
@@ -162,7 +161,6 @@ def _votes_left(summary: ClusterSummary, node: str) -> str:
 
 
 def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
-    """Return the path of the dialog that undoes an action, or "" if there is none."""
     here = f"/{kind}/{quote(name, safe='')}"
     if verb == "move":
         return _path_back([(one.name, one.owner) for one in summary.status.groups if one.name == name and one.owner])
@@ -170,9 +168,9 @@ def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSumm
 
 
 def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
-    """Return the dialog for an action on the groups in the field `group`, or None if there is nothing to do.
+    """Return the dialog for an action on several groups, or None if the action or selection is invalid.
 
-    With the verb `move-back`, the field `to` names one node per group.
+    The form field `group` lists the groups. With the verb `move-back`, the field `to` names one node per group.
     """
     names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK
     verb = "move" if is_back else verb
@@ -205,7 +203,7 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
 
 
 def _path_back(groups: Sequence[tuple[str, str]]) -> str:
-    """Return the path of the dialog that moves each group to its node, or "" if there are no groups."""
+    """Return the URL path of the dialog that moves each group to its paired node, or "" without groups."""
     if len(groups) < 2:
         return next((f"/groups/{quote(name)}/move?{urlencode({'to': node})}" for name, node in groups), "")
     names, nodes = (",".join(found) for found in zip(*groups, strict=True))
@@ -234,17 +232,17 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
 
 
 def entered_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
-    """Return the text in each setting's field."""
+    """Return the text of each setting's form field: the user's input, or else the current value."""
     return {one.name: form.get(SETTING_PREFIX + one.name, format_setting(kind, one.name, one.value)) for one in known}
 
 
 def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[str, str]) -> dict[str, str]:
-    """Return the texts that differ from the current values."""
+    """Return the form inputs (`texts`) of those settings that the user has changed."""
     return {one.name: texts[one.name] for one in known if texts[one.name] != format_setting(kind, one.name, one.value)}
 
 
 def setting_field(kind: str, known: PropertyView, text: str) -> Field:
-    """Return the form field for a common setting of this kind of object."""
+    """Return the form field for a property that all objects of this kind have, filled with `text`."""
     definition, low, high = definition_of(kind, known.name), known.minimum, known.maximum
     named = tuple(word for _, word in definition.named_numbers) if definition is not None else ()
     choices, limits = known.choices or (("yes", "no") if known.kind == "boolean" else ()), ""
@@ -280,7 +278,7 @@ def cluster_dialog(here: str, verb: str) -> Dialog | None:
 
 
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
-    """Return the path of the dialog that undoes a past change, or "" if that is impossible.
+    """Return the URL path of the dialog that undoes a change in the history, or "" if it cannot be undone.
 
     Groups that the change moved can go back if they have not moved since and their previous node is up.
     """
@@ -293,7 +291,7 @@ def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
 
 
 def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
-    """Return the dialog that reverts a past change."""
+    """Return the dialog that reverts a change from the configuration history."""
     force = form.get("force") == "yes"
     argv = ("quorate", "history", "revert", str(past.revision), *(("--force",) if force else ()))
     return Dialog(

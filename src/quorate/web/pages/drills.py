@@ -34,7 +34,7 @@ _ICONS: Final[Mapping[DrillState, str]] = {
 
 
 class DrillRow(LocalValue):
-    """One drill."""
+    """A row of the table of failover drills."""
 
     id: str
     at: str

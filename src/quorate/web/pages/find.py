@@ -27,7 +27,7 @@ PAGES: Final = frozenset(
 
 
 class SearchResult(LocalValue):
-    """One object whose name matches."""
+    """A group, node, network or resource whose name matches a search."""
 
     kind: Kind | Literal["networks"]
     name: str
@@ -49,7 +49,7 @@ def find(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
 
 
 def _by_name(status: ClusterStatus) -> dict[str, SearchResult]:
-    """Return all objects by lowercase name. A resource with a unique name is also listed without its group."""
+    """A resource with a unique name is also listed without its group prefix. Keys are lowercase."""
     objects = {found.name.casefold(): found for found in reversed(find(status, ""))}
     counts = Counter(name.rpartition("/")[2] for name in objects)
     return {own: found for name, found in objects.items() if counts[own := name.rpartition("/")[2]] == 1} | objects
@@ -77,7 +77,10 @@ def split_settings_query(status: ClusterStatus, text: str) -> tuple[SearchResult
 
 
 def find_settings(settings: Iterable[PropertyView], text: str) -> tuple[PropertyView, ...]:
-    """Return the settings whose names contain the text. Spaces and WSFC names are accepted."""
+    """Return the settings whose name or Windows Failover Clustering alias contains `text`.
+
+    Spaces match underscores.
+    """
     wanted = "_".join(text.casefold().split())
     return tuple(one for one in settings if wanted and wanted in f"{one.name} {one.alias}".casefold())
 

@@ -1,4 +1,4 @@
-"""Preflight results for a service that does not exist yet, shown on its settings page in the wizard."""
+"""Results of the preflight checks that the service wizard shows next to each setting."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quorate.schema.can_run import CanRunResponse, CheckView
 
 
 class Finding(LocalValue):
-    """One preflight result for a setting."""
+    """The result of one preflight check of a setting."""
 
     what: str
     passed: bool
@@ -19,7 +19,7 @@ class Finding(LocalValue):
 
 
 class Findings(LocalValue):
-    """The preflight results for all settings."""
+    """The results of the preflight checks for all settings of a new service."""
 
     checks: tuple[CheckView, ...] = ()
     silent: tuple[str, ...] = ()
@@ -39,7 +39,7 @@ class Findings(LocalValue):
         return tuple(_finding(check) for check in self.checks if not check.passed)
 
     def unresolved(self, nodes: Collection[str]) -> str:
-        """Describe what failed or is unknown on the nodes that may run the service. Return "" if nothing."""
+        """Describe the preflight checks that failed or timed out on `nodes`. Return "" if there are none."""
         wrong = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
         if silent := [node for node in self.silent if node in nodes]:
             wrong.append(f"it is not known if the service can run on {join_names(silent)}")

@@ -38,7 +38,7 @@ _PLACEMENT: Final = {
 
 
 class GroupRow(LocalValue):
-    """One group in the list."""
+    """A row of the group list."""
 
     name: str
     sign: Badge
@@ -153,7 +153,7 @@ def _search_terms(group: GroupView) -> Iterable[str]:
 
 
 class ResourceRow(LocalValue):
-    """One resource of a group."""
+    """A row of the resource table on a group's page."""
 
     name: str
     sign: Badge
@@ -163,7 +163,7 @@ class ResourceRow(LocalValue):
 
 
 class PlacementRow(LocalValue):
-    """One node, and whether it can run the group."""
+    """A row of the placement table on a group's page: a node, and whether it can run the group."""
 
     node: str
     can: str
@@ -269,7 +269,7 @@ def _resource_row(summary: ClusterSummary, resource: ResourceView) -> ResourceRo
 
 
 def _first_value(resource: ResourceView) -> str:
-    """Return the first property that is set. It best identifies a resource, like its address or command."""
+    """The first property that is set best identifies a resource, like its address or command."""
     return next((format_value(value) for value in resource.properties.values() if value not in (None, "", [])), "")
 
 
@@ -297,7 +297,6 @@ def _in_start_order(
 
 
 def _settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], ...]:
-    """Return the settings that affect the group's placement."""
     shown = [("Preferred owners", ", ".join(group.preferred_owners) or "none"), ("Failback", group.failback)]
     if group.depends_on:
         shown.insert(0, ("Depends on", group.depends_on))

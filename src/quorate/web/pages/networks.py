@@ -16,7 +16,7 @@ USED_BY: Final = {"cluster": "nodes", "client": "clients", "both": "nodes and cl
 
 
 class NetworkRow(LocalValue):
-    """One network in the list."""
+    """A row of the network list."""
 
     name: str
     is_up: bool
@@ -29,7 +29,7 @@ class NetworkRow(LocalValue):
 
 
 class Cell(LocalValue):
-    """The heartbeat quality from one node to another."""
+    """A cell of the heartbeat matrix: the packet loss or round-trip time from one node to another."""
 
     kind: str
     """`self`, `gone`, `lossy` or `good`."""
@@ -38,7 +38,10 @@ class Cell(LocalValue):
 
 
 class Matrix(LocalValue):
-    """The paths of one network. Rows are receivers and columns are senders. A down node's row has no cells."""
+    """The heartbeat quality between all pairs of nodes on one network.
+
+    Rows are receivers and columns are senders. A down node's row has no cells.
+    """
 
     network: str
     nodes: tuple[str, ...]
@@ -48,7 +51,7 @@ class Matrix(LocalValue):
 
 
 class PathDetails(LocalValue):
-    """The details of one direction of a path."""
+    """Details of the heartbeats from one node to another on one network."""
 
     network: str
     sender: str
@@ -158,7 +161,6 @@ def _cell(path: PathView | None, *, own: bool) -> Cell:
 
 
 def _path_details(path: PathView, found: PathMatrix) -> PathDetails:
-    """Describe one direction of a path, and what its packet loss means for the two nodes."""
     pair = {path.hearer, path.sender}
     others = [one for one in found.paths if {one.hearer, one.sender} == pair and one.network != path.network]
     bad = {one.network for one in others if not one.heard or one.missing}

@@ -21,7 +21,7 @@ MAX_NAMES: Final = 5
 
 
 class NodeRow(LocalValue):
-    """One node in the list."""
+    """A row of the node list."""
 
     name: str
     sign: Badge
@@ -52,7 +52,6 @@ def node_rows(summary: ClusterSummary) -> tuple[NodeRow, ...]:
 
 
 def _since(summary: ClusterSummary, node: NodeView) -> str:
-    """Return when the node entered the state that its badge shows, or "" if unknown."""
     return summary.clock.when(node.since) if node.since and not node.suspected else ""
 
 
@@ -63,7 +62,7 @@ def _note(node: NodeView) -> str:
 
 
 class HostedGroup(LocalValue):
-    """A group on the node, and its failover target."""
+    """A group on a node's page, with the node that it would fail over to."""
 
     name: str
     sign: Badge

@@ -1,4 +1,4 @@
-"""The overview page: whether everything is served, what is at risk, what changed last, and what runs where."""
+"""The overview page: which groups are down or at risk, the latest changes, and what runs where."""
 
 from __future__ import annotations
 
@@ -31,18 +31,18 @@ from quorate.web.pages.problem_panel import is_about_resources
 
 MAX_NODES: Final = 16
 MAX_GROUPS: Final = 200
-"""In a larger cluster, the map shows only the groups that are not served or are at risk."""
+"""In a larger cluster, the overview shows only the groups that are down or have no failover target."""
 
 SHOWN_ELSEWHERE: Final = frozenset((
     "group_failed", "group_not_online", "group_partly_offline",
     "no_failover_target", "store_no_further_loss", "node_not_up",
     "node_quarantined",
 ))  # fmt: skip
-"""The status problems that the three summary cards and the map already show."""
+"""Codes of the problems that the overview's summary cards and node map already show."""
 MAX_OFFLINE: Final = 3
-"""Maximum number of groups offline by request that the overview lists by name."""
+"""Maximum number of intentionally stopped groups that the overview lists by name."""
 MAX_PANELS: Final = 2
-"""Maximum number of unserved groups that get a problem panel."""
+"""Maximum number of problem panels on the overview. Each explains why one group is down."""
 
 
 class SummaryCard(LocalValue):
@@ -58,7 +58,7 @@ class SummaryCard(LocalValue):
 
 
 class PlacedGroup(LocalValue):
-    """A group on the cluster map."""
+    """A group in the overview's map of nodes and groups."""
 
     name: str
     sign: str
@@ -68,7 +68,7 @@ class PlacedGroup(LocalValue):
 
 
 class NodeColumn(LocalValue):
-    """A node on the map, with its groups. A down node shows where its groups went."""
+    """A node and its groups in the overview's map. For a down node, it shows where the groups moved."""
 
     name: str
     sign: str
@@ -94,7 +94,7 @@ class Overview(LocalValue):
 
     questions: tuple[SummaryCard, ...]
     is_large: bool
-    """True if the map shows only the groups that are not served or are at risk."""
+    """True if the map shows only the groups that are down or have no failover target."""
     columns: tuple[NodeColumn, ...]
     losses: tuple[LossRow, ...]
     problems: tuple[Problem, ...]
@@ -116,7 +116,10 @@ def problem_groups(summary: ClusterSummary) -> list[GroupView]:
 def overview(
     summary: ClusterSummary, last: IncidentView | None, changes: PastChanges, offline: Mapping[str, PastChanges]
 ) -> Overview:
-    """Return the content of the overview. `offline` holds the history of each group in `offline_by_request`."""
+    """Return the content of the overview page.
+
+    `offline` maps each intentionally stopped group to its change history, which tells who stopped it.
+    """
     status, placed = summary.status, dict[str, list[GroupView]]()
     is_large = len(status.nodes) > MAX_NODES or len(status.groups) > MAX_GROUPS
     for group in status.groups:

@@ -55,7 +55,7 @@ class LogExcerpt(LocalValue):
 
 
 class ProblemPanel(LocalValue):
-    """The content of a problem panel. It is red if `sign` is `fail`."""
+    """The box at the top of an object's page that explains a problem. It is red if `sign` is `fail`."""
 
     sign: str
     headline: str
@@ -92,7 +92,7 @@ def is_about_resources(problem: Problem, group: GroupView) -> bool:
 def group_panel(
     summary: ClusterSummary, group: GroupView, found: GroupExplanation, log: LogExcerpt | None
 ) -> ProblemPanel | None:
-    """Return the panel for a group that does not run as it should, or that one more node failure would stop."""
+    """Return the problem panel of a group that has a problem or would not survive a node failure, or None."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     remedies, failed = tuple(map(remedy_of, found.what_would_help)), failed_resource(group.resources)
     if failed is not None or not (is_served(group) or is_in_transition(group)):
@@ -129,7 +129,6 @@ def group_panel(
 
 
 def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
-    """Return a fallback remedy for when the explanation offers nothing that the console can do."""
     is_up = any(node.name == group.owner and node.state == "up" for node in summary.status.nodes)
     if group.owner and (not is_up or group.state == "suspended"):
         return Remedy(f"Find out what is wrong with {group.owner}.", (view_button("nodes", group.owner),))
@@ -137,7 +136,6 @@ def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
 
 
 def _with_settings(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[Remedy, ...]:
-    """Return the remedies, with a button for the failed resource's settings first."""
     button, (first, *others) = (
         edit_button(failed.full_name),
         remedies or (Remedy(f"Check the settings of {failed.name}."),),
@@ -153,7 +151,7 @@ def _sentences(texts: Iterable[str], names: Collection[str]) -> tuple[str, ...]:
 
 
 def resource_panel(resource: ResourceView, found: ResourceExplanation, log: LogExcerpt | None) -> ProblemPanel | None:
-    """Return the panel for a resource that has failed or has suggested fixes."""
+    """Return the problem panel of a resource that has failed or has suggested fixes, or else None."""
     sign, _ = resource_badge(resource.state, resource.desired_state)
     if sign not in {"fail", "wait"} and (sign == "off" or not found.what_would_help):
         return None
@@ -167,7 +165,7 @@ def resource_panel(resource: ResourceView, found: ResourceExplanation, log: LogE
 
 
 def node_panel(node: NodeView, found: NodeExplanation) -> ProblemPanel | None:
-    """Return the panel for a node that is not simply up."""
+    """Return the problem panel of a node, or None if the node is up and has no suggested fixes."""
     sign, _ = node_badge(node)
     if sign == "on" and not found.what_would_help:
         return None

@@ -9,7 +9,7 @@ from quorate.web.pages.quorum_choices import quorum_choices
 
 
 class ChoiceRow(LocalValue):
-    """A quorum model that the cluster can use."""
+    """A row of the table of quorum models that the cluster can use."""
 
     title: str
     survives: str

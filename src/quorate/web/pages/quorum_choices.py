@@ -13,14 +13,14 @@ from quorate.web.pages.dialog import Dialog, Field
 
 
 class QuorumChoice(LocalValue):
-    """One quorum model, with the location of its extra vote."""
+    """A quorum configuration that the wizard offers: the model, and the kind of witness or shared storage."""
 
     key: str
     title: str
     needs: str
     model: QuorumModel
     option: str = ""
-    """The setting that names the location."""
+    """The option that holds the address or path of the witness or shared storage."""
     kind: StorageKind = ""
     question: str = ""
     example: str = ""
@@ -105,7 +105,7 @@ QUORUM_CHOICES: Final = (
 
 
 def quorum_choices(nodes: int) -> tuple[QuorumChoice, ...]:
-    """Return the choices available to a cluster with this many nodes."""
+    """Return the quorum configurations that a cluster with this many nodes can use."""
     return tuple(choice for choice in QUORUM_CHOICES if nodes == 2 or not choice.needs_two_nodes)
 
 

@@ -28,7 +28,7 @@ _KINDS: Final[Mapping[str, Kind]] = {"group": "groups", "node": "nodes", "resour
 
 
 class Button(LocalValue):
-    """A link styled as a button. As everywhere, its label ends with "…" if it opens a dialog."""
+    """A link styled as a button. Its label ends with "…" if it opens a dialog."""
 
     words: str
     link: str
@@ -40,7 +40,7 @@ class Button(LocalValue):
 
 
 class Remedy(LocalValue):
-    """One suggested fix."""
+    """A suggested fix for a problem, with buttons that apply it."""
 
     words: str
     buttons: tuple[Button, ...] = ()
@@ -68,7 +68,7 @@ def edit_button(resource: str) -> Button:
 
 
 def remedy_of(text: str) -> Remedy:
-    """Return a remedy whose commands are replaced by buttons. Commands the console cannot run stay as text."""
+    """Parse the text of a suggested fix, and replace the CLI commands in it with buttons where possible."""
     buttons = list[Button]()
 
     def without_command(found: re.Match[str]) -> str:
@@ -89,7 +89,6 @@ def remedy_of(text: str) -> Remedy:
 
 
 def _button(argv: Sequence[str]) -> Button | None:
-    """Return the button that is equivalent to a command, or None if there is none."""
     match argv:
         case ["explain", noun, name] | [noun, "show", name] if noun in _KINDS:
             return view_button(_KINDS[noun], name)
@@ -132,7 +131,7 @@ def _button_for_verb(kind: Kind, name: str, verb: str, options: Sequence[str]) -
 
 
 def _setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Button:
-    """Return the button for a setting. The dialog prefills the value, unless it is a placeholder like NUMBER."""
+    """The dialog prefills the value, unless it is a placeholder like NUMBER."""
     if noun == "resource" and setting.startswith(("health_check", "possible_owner", "depends_on", "set")):
         return edit_button(name)
     query = f"?{urlencode({SETTING_PREFIX + setting: values[0]})}" if values and not values[0].isupper() else ""
@@ -140,7 +139,7 @@ def _setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Butto
 
 
 def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tuple[Remedy, ...]:
-    """Return the simplest remedies that let one more node take the group.
+    """Return suggested fixes that would give a group another node to fail over to.
 
     `since` holds the time at which each node entered its current state.
     """
@@ -178,7 +177,6 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
 
 
 def _reasons(candidates: Iterable[CandidateView]) -> Iterable[tuple[CandidateView, ReasonView]]:
-    """Yield each node that cannot run the group, with the first reason."""
     for candidate in sorted(candidates, key=lambda one: one.node):
         if not candidate.rank and not candidate.owner and candidate.reason_data:
             yield candidate, candidate.reason_data[0]

@@ -167,7 +167,6 @@ def _owners(resource: ResourceView, form: Form) -> str:
 
 
 def _known(chosen: TypeView | None) -> list[TypePropertyView]:
-    """Return the settings that the dialog shows, required ones first."""
     found = [one for one in chosen.properties if not one.secret] if chosen is not None else []
     return sorted(found, key=lambda one: not one.required)
 
@@ -177,7 +176,7 @@ def _text(one: TypePropertyView, form: Form, current: Mapping[str, PropertyValue
 
 
 def _given(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return the value of each setting. None stands for the default."""
+    """None stands for the default."""
     return {one.name: parse_value(one.kind, _text(one, form, current)) for one in _known(chosen)}
 
 

@@ -50,6 +50,5 @@ def resource_page(
 
 
 def _settings(resource: ResourceView) -> tuple[tuple[str, str], ...]:
-    """Return the settings that differ from their defaults."""
     shown = [(label(one.name), format_value(one.value) or "none") for one in resource.settings]
     return (*shown, *((label(name), "secret, is set") for name in resource.secrets))

@@ -58,7 +58,7 @@ _LABELS: Final = {
 
 
 class SettingRow(LocalValue):
-    """One setting of an object."""
+    """A row of an object's settings table."""
 
     name: str
     label: str
@@ -70,7 +70,7 @@ class SettingRow(LocalValue):
 
 
 class ValueChanges(LocalValue):
-    """How a change altered one object."""
+    """The old and new values of one object in an entry of the configuration history."""
 
     title: str
     action: str
@@ -106,7 +106,7 @@ def format_value(value: PropertyValue, unit: str = "") -> str:
 
 
 def definition_of(kind: str, name: str) -> PropertyDefinition | None:
-    """Return the definition of a common setting of this kind of object, or None if there is no such setting."""
+    """Return the definition of a property that all objects of this kind have, or None if it is unknown."""
     return find_common(CLASSES[kind].settable, name) if kind in CLASSES else None
 
 
@@ -159,7 +159,7 @@ def setting_sections(kind: str, settings: Iterable[PropertyView]) -> dict[str, l
 
 
 def value_changes(objects: Iterable[ObjectChange]) -> tuple[ValueChanges, ...]:
-    """Format the previous and new values of a past change."""
+    """Format the old and new values in an entry of the configuration history."""
 
     def text(one: ObjectChange, name: str, value: PropertyValue) -> str:
         return format_setting(one.kind, name, value) or "none"

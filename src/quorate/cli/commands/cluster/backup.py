@@ -1,6 +1,7 @@
-"""The commands `quorate cluster backup` and `quorate cluster show-snapshot`, which write, check and show backups.
+"""The commands `quorate cluster backup` and `quorate cluster show-snapshot`.
 
-Every node keeps a snapshot of the cluster database (`node.tasks.store_snapshot`). To show it, no cluster must run.
+Every node keeps a snapshot of the cluster database (`node.tasks.store_snapshot`), which is readable without a running
+cluster.
 """
 
 from __future__ import annotations
@@ -163,7 +164,6 @@ def show_snapshot(session: Session, path: str | None) -> None:
 
 
 def _age_s(at: str, copy_path: Path) -> float:
-    """Return the age of the snapshot in seconds, by this machine's clock. Raise Refused."""
     from datetime import UTC, datetime
 
     from quorate.model.problems import Refused, error, quoted

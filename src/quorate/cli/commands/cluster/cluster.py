@@ -1,4 +1,4 @@
-"""The commands `quorate cluster`: they create a cluster on this machine, and show and change its state."""
+"""The `quorate cluster` commands, which create, configure, upgrade, stop and destroy a cluster."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ PLACES = {
     "group-set": "cluster.group_set:group_set",
     "support-bundle": "cluster.support:support_bundle",
 }
-"""The module and the name of each subcommand that is loaded on demand."""
+"""The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
 @click.group(cls=Noun, places=PLACES)
@@ -221,7 +221,7 @@ def upgrade(
         refuse_options("with --no-restart", "reboot", "in_place")
     if in_place:
         refuse_options("with --in-place", "reboot")
-    session.retry_for_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
+    session.retry_for_s = SERVICE_RESTART_S  # the responding daemon may be the one that is replaced
     steps = RollingUpgrade(
         session,
         command,
@@ -296,9 +296,9 @@ def destroy(session: Session, yes: bool) -> None:
 
 
 def wait_for_end(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
-    """If the user asked to wait, wait until the node that has answered has stopped, too.
+    """Report the result of stopping or destroying the cluster, and exit.
 
-    The answer of this node says if all other nodes have left.
+    With --wait, first wait for the responding node to stop, too. Its response only covers the other nodes.
     """
     from quorate.client.endpoints import local_socket
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from quorate.node.setup.create import SetupOptions
 
 STEP_TIMEOUT_S: Final = 300.0
-"""The longest time for one command on a machine. A join can wait for an eviction."""
+"""Timeout for one command on a machine. A join may have to wait for the cooldown after an eviction."""
 
 port_option = click.option(
     "--port",
@@ -138,7 +138,7 @@ def _on_this_machine(session: Session, options: SetupOptions) -> None:
             say_step(f"{progress.percent:3} %  {progress.phase}: done")
 
     def own_addresses(networks: Mapping[str, str]) -> dict[str, str]:
-        """Replace each subnet by the address that this machine has in it."""
+        """Replace each subnet by the address of this machine in it."""
         in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(reachable_cidrs())}
         return {name: in_subnet.get(given, given) for name, given in networks.items()}
 
@@ -202,7 +202,7 @@ def _on_machines(
 
 
 def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -> ClusterProposal:
-    """Validate the machines, and print what would be made of them. Raise Refused."""
+    """Validate the machines, and print the proposed nodes and networks. Raise Refused."""
     import asyncio
     import ipaddress
     from collections import Counter
@@ -260,7 +260,7 @@ def short_host_name() -> str:
 
 
 def numbers(option: str, given: tuple[str, ...]) -> dict[str, int]:
-    """Return the numbers of `NAME=NUMBER` options by their names. Raise Refused."""
+    """Parse `NAME=NUMBER` options into a dictionary. Raise Refused if one is malformed."""
     from quorate.model.problems import Refused, error, quoted
 
     pairs = parse_pairs(option, given, "NAME=NUMBER")

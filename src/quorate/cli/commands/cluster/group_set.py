@@ -69,7 +69,7 @@ def _set_options(function: Callable[P, R]) -> Callable[P, R]:
         ),
         click.option("--description", default=None, metavar="TEXT", help="Set a description."),
     )
-    for option in reversed(options):  # the help text lists the option first that is added last
+    for option in reversed(options):  # the option that is added last appears first in the help
         function = option(function)
     return function
 

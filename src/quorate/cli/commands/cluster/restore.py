@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from quorate.model.backup.restore import RestoreResult
 
 ANSWER_TIMEOUT_S = 600.0
-"""The longest wait for the answer, in seconds. The restore takes groups offline one after the other."""
+"""Timeout for the restore request. It is long, because the restore stops groups one at a time."""
 
 
 @click.command("restore")
@@ -96,10 +96,7 @@ def restore(
 
 
 def _without_unused_entries(backup: Backup) -> bytes:
-    """Return the backup as an archive that contains only the entries that a restore reads.
-
-    The history of changes can be long and is not sent.
-    """
+    """Strip the backup to what a restore reads, because its change history can be long."""
     from quorate.control.backup.restore_selection import restorable_entries
     from quorate.model.base import replace
     from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive

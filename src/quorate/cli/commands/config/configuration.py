@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from quorate.model.history.changes import ObjectChange
 
 ANSWER_TIMEOUT_S = 120.0
-"""The longest wait for the answer, in seconds. Agents check the properties of new resources, one after the other."""
+"""Timeout for comparing the cluster with a file. Agents validate the new resources one at a time."""
 
 
 PLACES = {
@@ -38,7 +38,7 @@ PLACES = {
     "set": "config.properties:set_several",
     "import": "config.importing:import_",
 }
-"""The module and the name of each subcommand that is loaded on demand."""
+"""The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
 @click.group(cls=Noun, places=PLACES)
@@ -173,7 +173,6 @@ def diff(session: Session, file: str) -> None:
 
 
 def _secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
-    """Return the given secrets by object and name. Raise Refused."""
     from quorate.model.problems import Refused, error, quoted
 
     form, found = "OBJECT/NAME=FILE", dict[str, dict[str, tuple[str, ...]]]()
@@ -186,7 +185,6 @@ def _secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
 
 
 def _show(objects: tuple[ObjectChange, ...]) -> None:
-    """Print each object with its changed fields."""
     from quorate.output.changed_objects import changed_object_sections
     from quorate.output.page import Page
 

@@ -99,7 +99,7 @@ def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[st
 
 
 def properties_page(found: PropertyList, *, wsfc: bool) -> Page:
-    """Return a page with one table for each object."""
+    """Format the properties of objects as one table per object. With `wsfc`, add their Windows names."""
     return Page(
         tuple(
             Section(

@@ -132,7 +132,7 @@ def _read_time(text: str) -> float:
 
 
 def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> None:
-    """Say up to which moment a restore goes. `archived_s` is 0 unless the primary has just archived all commits."""
+    """`archived_s` is 0 unless the primary has just archived all commits."""
     if target.name:
         say(f"The restore ends at the restore point {target.name}.")
     elif target.time_s:

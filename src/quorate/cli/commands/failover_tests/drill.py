@@ -1,4 +1,4 @@
-"""The commands `quorate drill`, which cause failures on purpose."""
+"""The `quorate drill` commands, which inject failures to test failover."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def _start(session: Session, kind: str, target: str) -> NoReturn:
     body = NewDrill(kind=kind, target=target)  # type: ignore[arg-type]
     change = session.cluster.change("POST", "drills", body=body, reason=session.reason, preview=session.preview)
     if session.wait_s is not None:
-        # The drill can kill the node that this command talks to. This way of waiting goes on when the node is back.
+        # The drill can kill the node that this command talks to. `wait` reconnects when the node is back.
         with contextlib.suppress(ChangeFailed, NotFinished):
             change.wait(session.wait_s)
     session.finish(

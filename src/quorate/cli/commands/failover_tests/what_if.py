@@ -40,7 +40,7 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
 
 
 def show_loss(session: Session, *path: str) -> None:
-    """Print what would happen after a failure. `path` is the route after `/v1/what-if`."""
+    """Print the predicted effects of a failure. `path` is the API route after `/v1/what-if`."""
     from quorate.client.connection import FORECAST_TIMEOUT_S
     from quorate.schema.previews import Preview
 

@@ -23,7 +23,6 @@ def alert() -> None:
 
 
 def _settings(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the options for everything that can also be changed later."""
     for option in (
         secret_file_option,
         click.option(
@@ -68,7 +67,7 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def _text(value: str | None) -> str | None:
-    """Return the value of an option. `-` stands for an empty text, which an option cannot have."""
+    """`-` stands for the empty string, which these options reject."""
     return "" if value == "-" else value
 
 

@@ -12,7 +12,7 @@ from quorate.cli.terminal import say, say_json
 
 RECENT: Final = 30
 IDLE_S: Final = 1.0
-"""The daemon sends past events immediately, so none is left after this pause."""
+"""Without --follow, stop after this long without an event. The daemon sends past events immediately."""
 
 
 @click.command()

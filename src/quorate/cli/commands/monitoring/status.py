@@ -45,7 +45,6 @@ def status(session: Session, check: bool, verbose: bool) -> None:
 
 
 def _health(session: Session) -> tuple[int, str]:
-    """Return the exit status for monitoring, and its reason."""
     from quorate.cli.failures import problems_of
     from quorate.model.problems import Severity
     from quorate.schema.objects import ClusterStatus

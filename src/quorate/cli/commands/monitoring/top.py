@@ -32,7 +32,7 @@ def top(session: Session) -> None:
         stream is not None and stream.isatty() for stream in streams
     ):
         raise Refused([error("terminal_needed")])
-    session.fetch(WhoAmI, "me")  # without a cluster, the command ends like all others
+    session.fetch(WhoAmI, "me")  # without a cluster, fail like any other command
     session.close()
     from quorate.cli.top.app import Top
 

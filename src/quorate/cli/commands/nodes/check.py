@@ -22,7 +22,6 @@ def check() -> None:
 
 
 def _settings(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the options for everything that can also be changed later."""
     times = {
         (
             "--recovery",

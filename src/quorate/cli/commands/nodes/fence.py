@@ -246,7 +246,7 @@ def check(session: Session, name: str) -> None:
 
 
 def _parameters(given: tuple[str, ...]) -> dict[str, str]:
-    """Return the values of the options --set. Raise Refused if one of them looks like a secret."""
+    """Raise Refused if a parameter looks like a secret, which must not be on the command line."""
     from quorate.model.problems import Refused, error
     from quorate.model.security.secret_rule import is_secret_name
 

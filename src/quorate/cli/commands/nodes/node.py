@@ -1,4 +1,4 @@
-"""The commands `quorate node`, for the nodes of the cluster. `this_machine` has those for this machine as a node."""
+"""The `quorate node` commands. Those that act on the local machine are in `this_machine`."""
 
 from __future__ import annotations
 
@@ -147,7 +147,7 @@ def stop(session: Session, name: str) -> None:
     """
     changed = session.change("POST", "nodes", name, "stop")
     if session.wait_s is not None and changed.outcome == "accepted":
-        # The node itself has answered, and its last answer was that it stops.
+        # The stopping node itself has responded, so it cannot report that it has stopped.
         here = _is_this_machine(name)
         finish_after(session, changed, "stopped", lambda: node_ended(session, here=here))
     session.finish(changed, "stopped", "is stopping; its groups move away first")
@@ -166,7 +166,7 @@ def upgrade(session: Session, name: str | None) -> None:
     Example:
       quorate node upgrade node2 --wait
     """
-    session.retry_for_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
+    session.retry_for_s = SERVICE_RESTART_S  # the responding daemon may be the one that is replaced
     changed = session.change("POST", "nodes", name or _this_node(), "upgrade")
     session.finish(changed, "upgraded", "is being upgraded; its groups run on")
 
@@ -188,7 +188,7 @@ def restart(session: Session, name: str) -> None:
 
     previous = session.fetch(NodeView, "nodes", name).incarnation
     changed = session.change("POST", "nodes", name, "restart")
-    if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has answered
+    if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has responded
         finish_after(session, changed, "restarted", lambda: node_restarted(session, name, previous))
     session.finish(changed, "restarted", "is restarting; its groups move away first")
 
@@ -315,11 +315,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 
 
 def _is_evicted() -> bool:
-    """Return True if the node of this machine has been evicted and has ended.
-
-    At the end of an eviction, this machine has no daemon that could respond. Therefore only the state directory of the
-    node shows that the node was evicted.
-    """
+    """Check the state directory, because after an eviction no daemon is left to respond."""
     from quorate.node.config.paths import FilePaths
     from quorate.node.hardening import is_locked
 
@@ -328,7 +324,6 @@ def _is_evicted() -> bool:
 
 
 def _this_node() -> str:
-    """Return the name of the node of this machine. Raises Refused if this machine is no node."""
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import local_state
@@ -340,7 +335,6 @@ def _this_node() -> str:
 
 
 def _is_this_machine(name: str) -> bool:
-    """Return True if the node with this name is this machine."""
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import local_state
 

@@ -127,15 +127,14 @@ def run(root: str, prevent_quorum: bool, can_restart: bool) -> None:
     if root:
         environment["QUORATE_ROOT"] = str(Path(root).absolute())
     environment |= _check_installation(Path(environment.get("QUORATE_ROOT", "/")))
-    # The sentinel replaces this process. So the program that started this command sees the sentinel and can signal it,
-    # and no further process remains.
+    # Exec the sentinel, so that the caller (such as systemd) can signal it directly.
     os.execve(sys.executable, python_module("quorate.node.sentinel.sentinel"), environment)  # noqa: S606
 
 
 def _check_installation(root: Path) -> dict[str, str]:
-    """Raise Refused if the node's daemon would reject the settings or data. Return variables for the daemon.
+    """Validate the node's settings and files, and return environment variables for the daemon.
 
-    If the sentinel ran, it could only start such a daemon again and again.
+    Raise Refused if the daemon would reject them, because the sentinel would only restart it forever.
     """
     from quorate.adapters.process.init_process import PERL
     from quorate.files.path_rights import change_problem
@@ -153,7 +152,7 @@ def _check_installation(root: Path) -> dict[str, str]:
         return {}
     files = (str(file.absolute()) for file in (file_paths.settings, file_paths.identity))
     unsafe = {file: reason for file in files if (reason := change_problem(file))}
-    if unsafe:  # before anything is done that these files say
+    if unsafe:  # check this before acting on the content of these files
         raise Refused([error("node_file_unsafe", where=file, file=file, reason=why) for file, why in unsafe.items()])
     problems = check_files(file_paths, identity, load_saved_cluster(file_paths, identity))
     etcd = check_etcd_of_node(file_paths, settings, identity.name)

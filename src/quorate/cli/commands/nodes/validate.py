@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from quorate.node.validation.session import ValidationSession
 
 DEFAULT_PORT: Final = 7404
-"""The port at which a machine waits for others if its node would have no web console."""
+"""The port on which `--wait-for` listens if the web console's port is disabled."""
 
 
 @click.command()
@@ -150,7 +150,7 @@ def validate(
 
 
 def _knows_cluster(endpoint: str) -> bool:
-    """Return False if this machine knows no cluster. Raise NoConnection if it is not clear which one is meant."""
+    """Raise NoConnection if it is ambiguous which cluster is meant."""
     from quorate.client.endpoints import find_endpoints
     from quorate.client.errors import NoConnection
 
@@ -163,10 +163,7 @@ def _knows_cluster(endpoint: str) -> bool:
 
 
 def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[RunningCluster, tuple[str, ...]]:
-    """Return the cluster of this node, and the paths that a new machine must reach.
-
-    These are the paths in `storage`, and the quorum storage.
-    """
+    """Also return the paths that a new machine must reach: those in `storage`, and the quorum storage."""
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
     from quorate.node.validation.joining import RunningCluster
@@ -199,10 +196,9 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
 async def _wait_for(
     count: int, storage: tuple[str, ...], cluster: RunningCluster | None, *, reserve: bool
 ) -> Measurements:
-    """Measure this machine, and the others on which the user runs the command that is printed.
+    """Measure this machine, and the others once the user has run the printed command on them.
 
-    If this machine is a node, its web console uses the usual port. So it waits at the TCP port with the number of the
-    port for heartbeats, which is free.
+    On a node, the console's port is in use. So listen on the TCP port with the number of the UDP heartbeat port.
     """
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load

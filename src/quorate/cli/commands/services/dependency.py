@@ -105,7 +105,7 @@ def _print_graph(found: GroupDependencies, about: str = "") -> None:
 
 
 def dependency_page(found: DependencyView) -> Page:
-    """Return the page that shows the dependencies of one resource."""
+    """Format the dependencies of one resource."""
     facts = (
         ("resource", f"{found.resource} of group {found.group}"),
         ("depends on", found.expression or "nothing"),
@@ -117,7 +117,7 @@ def dependency_page(found: DependencyView) -> Page:
 
 
 def report_page(found: GroupDependencies) -> Page:
-    """Return the page that shows the dependencies of a group, with one row for each resource."""
+    """Format the dependencies of a group's resources as a table."""
     rows = tuple(
         (one.resource, one.expression or "-", ", ".join(one.provides_for) or "-", ", ".join(one.starts_after) or "-")
         for one in found.resources
@@ -127,7 +127,7 @@ def report_page(found: GroupDependencies) -> Page:
 
 
 def impact_lines(found: ImpactView) -> list[str]:
-    """Return the sentences that say what goes offline with the resource."""
+    """Describe which resources would go offline together with a resource, and which would stay online."""
     head = f"if resource {found.resource} goes offline"
     if found.assumed:
         head += " while its whole group is online (the resource is not online now)"

@@ -22,7 +22,7 @@ PLACES = {
     "type": "services.resource_type:resource_type",
     "maintenance": "maintenance:of_resource",
 }
-"""The module and the name of each verb that is defined elsewhere."""
+"""The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
 @click.group(cls=Noun, places=PLACES)

@@ -198,13 +198,13 @@ def set_properties(
     given = {known.name if (known := find(key)) else key: value for key, value in private.items()}
     found: tuple[Problem, ...] = ()
     places = {f"properties.{property_of(key)}" for key in given if given[key] != current.properties.get(key)}
-    if places and current.type != REPLICATED_DISK:  # the nodes would find that its disks are in use
+    if places and current.type != REPLICATED_DISK:  # the preflight check would report its own disks as in use
         asked = current.possible_owners if request.possible_owners is None else request.possible_owners
         question = CanRunRequest(
             type=current.type, name=current.name, properties=current.properties | given, possible_owners=asked
         )
-        # The other values can be in use by the resource itself, as its address is. But a path can become unsafe through
-        # another value, such as `user`.
+        # Ignore warnings about unchanged values, which the resource itself may be using, like its address. But a path
+        # can become unsafe through another value, such as `user`.
         found = tuple(
             one
             for one in node_warnings(session, question)

@@ -207,7 +207,7 @@ def check_type(
             say(f"{text} ...", err=True)
 
         if manifest.is_replicated:
-            complete_properties(manifest, given)  # refuse wrong properties before the machines start
+            complete_properties(manifest, given)  # reject invalid properties before the machines start
             options = [word for one in properties for word in ("--set", one)]
             options += [word for one in secrets for word in ("--secret-file", one)]
             commands = ClientCommands(write=write, read=read)

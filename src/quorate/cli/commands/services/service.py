@@ -32,13 +32,13 @@ if TYPE_CHECKING:
     from quorate.schema.resources import NewResource
 
 KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
-"""The options that choose a template. Without one, the group has only a disk, an address, or both."""
+"""The options that choose a service template. Without one, the group has only a disk, an address, or both."""
 OF_REPLICATED_DISK: Final = re.compile(r"(minor|take_over_from|copy_rate_mib|disk_timeout_ms|device@[^=]+)=")
-"""The properties that do not belong to the server, but to the replicated disk below it."""
+"""Matches the properties that belong to the replicated disk, not to the server."""
 DATA_PROPERTIES: Final = ("data_folder", "wal_folder", "device", "volume_group", "folder", "volumes", "definition")
 """The properties of built-in types that say where a service keeps its data."""
 FIRST_START_S: Final = 120.0
-"""The default timeout. The first start can create a database, or fetch an image."""
+"""The default timeout of `quorate add`. The first start may create a database or pull an image."""
 
 
 @click.command()
@@ -150,7 +150,7 @@ def add(
 
 
 def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]:
-    """Return the template that these options choose, and their values as answers to its questions. Raise Refused."""
+    """Return the service template that the options select, and their values by field. Raise Refused."""
     from quorate.model.problems import Refused, error
     from quorate.output.service_templates import TEMPLATES
 
@@ -180,7 +180,7 @@ def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]
 def _with_properties(
     session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
 ) -> tuple[NewResource, ...]:
-    """Return the resources, of which the server has these properties. Without a server, the disk has them."""
+    """Apply the properties to the server resource or, without one, to the disk."""
     from quorate.cli.property_values import secret_properties
     from quorate.cli.resource_settings import finder_of_type, resource_properties
     from quorate.model.base import replace
@@ -204,7 +204,7 @@ def _with_properties(
 
 
 def _replicated(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
-    """Return the replicated disk with these properties. In a cluster of two nodes, nobody has to name its nodes."""
+    """Apply the properties to the replicated disk. Its nodes default to all, which suits a two-node cluster."""
     from quorate.cli.resource_settings import finder_of_type, resource_properties
     from quorate.model.base import replace
     from quorate.schema.objects import ClusterStatus
@@ -215,7 +215,7 @@ def _replicated(session: Session, disk: NewResource, properties: tuple[str, ...]
 
 
 def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
-    """Return a problem that names the resource instead of the number of its change."""
+    """Make a problem's location name the resource instead of its index in the batch."""
     from quorate.model.base import replace
 
     names = {str(number): one.name for number, one in enumerate(resources, len({one.group for one in resources}))}
@@ -248,7 +248,6 @@ def _say_next(session: Session, name: str, front: str, address: str, *, is_start
 
 
 def _login_command(database: ResourceView) -> str:
-    """Return the command with which root becomes the administrator of a PostgreSQL database, who has no password."""
     from quorate.model.resources.resource_type import complete_properties
     from quorate.resources.postgresql.config.manifest import MANIFEST
 
@@ -306,7 +305,6 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
 
 
 def _data_places(session: Session, group: GroupView) -> Iterator[str]:
-    """Yield the disks and directories in which the group's resources keep data, including defaults."""
     from quorate.output.property_value import value_text
     from quorate.schema.objects import ResourceView
 

@@ -1,8 +1,8 @@
-"""Decide on the coordinator which group assignments are due, and write them in one guarded transaction.
+"""On the coordinator, decide which node runs each group, and write these assignments in one transaction.
 
 Decisions depend on other groups' assignments, for example through the number of instances. A transaction that got no
-response can still be applied later, so each one is guarded by its predecessor (design §4 rule 14). `core.failover`
-decides why a group moves.
+response can still be applied later, so each one is a compare-and-swap on its predecessor (design §4 rule 14).
+`core.failover` decides why a group moves.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ machine."""
 
 
 class Coordinator:
-    """Decides which assignments are due, while this node is the coordinator."""
+    """Assigns groups to nodes while this node is the coordinator."""
 
     def __init__(self, node: int, view: ClusterView, wall_s: Callable[[], float]) -> None:
         self.next_check_s: float | None = None
@@ -56,21 +56,24 @@ class Coordinator:
         """Groups that wait, and the time when the wait ends, if known. Every decision checks these groups again."""
 
     def on_outcome(self, outcome: Outcome) -> None:
-        """Process the outcome of a transaction with assignments.
+        """Handle the result of the transaction that assigned groups to nodes.
 
-        If it was rejected, its groups are decided again after the cache has changed.
+        If it was rejected, its groups are placed again once the cache has caught up.
         """
         if isinstance(outcome, Responded):
             self._min_revision = outcome.result.position.revision
 
     def reset(self) -> None:
-        """Forget all waiting groups and times, because this node is not the coordinator any more."""
+        """Discard all pending placement checks and timers, because this node is no longer the coordinator."""
         self._waiting.clear()
         self._uptimes.reset()
         self.next_check_s = self._next_maintenance_end_s = None
 
     def assign(self, touched: set[str]) -> tuple[CommitRequest | None, list[AssignmentDecided], set[str]]:
-        """Return the transaction that is due, the decisions in it, and the groups that must be checked again."""
+        """Decide the placement of the changed groups in `touched`.
+
+        Return the etcd transaction (None if nothing changes), the decisions in it, and the groups to check again.
+        """
         view, wall_s = self._view, self._wall_s()
         coordinator = view.authority.coordinator
         was_set_back, self._last_wall_s = wall_s < self._last_wall_s, wall_s
@@ -112,8 +115,6 @@ class Coordinator:
 
 
 class _Transaction:
-    """Collects the guards and writes of one transaction."""
-
     def __init__(self, view: ClusterView) -> None:
         self._view = view
         self.guards: dict[str, Guard] = {}
@@ -121,10 +122,10 @@ class _Transaction:
         self._size_bytes = 0
 
     def add(self, decision: Decision, placement_state: PlacementState) -> bool:
-        """Add a decision to the transaction. Return True if there is room for more.
+        """Add a group's new assignment to the transaction. Return True if there is room for more.
 
-        The transaction is guarded by the assignment that the decision replaces, and by the records of the nodes on
-        which the decision depends (rule 14).
+        The transaction fails if the previous assignment, or the membership record of a node involved, has changed (rule
+        14).
         """
         made, view = decision.assignment, self._view
         key = keys.ASSIGNMENT + made.group
@@ -154,9 +155,9 @@ class _Transaction:
         return has_room and self._size_bytes < BYTES_PER_COMMIT
 
     def _guard_incompatible(self, placement_state: PlacementState, made: Assignment) -> None:
-        """Add guards, so that the transaction fails if this group or an incompatible one was started meanwhile.
+        """Make the transaction fail if this group, or one that must not share its node, was started meanwhile.
 
-        The assignments of other groups need no guard of their own: `keys.LAST_ASSIGNED` stands for all of them.
+        Other groups' assignments need no compare, because `keys.LAST_ASSIGNED` changes with every one of them.
         """
         view = self._view
         if made.phase != "run":
@@ -172,10 +173,10 @@ class _Transaction:
 
 
 class NodeUptimes:
-    """Remembers when this coordinator first saw each node up or joining.
+    """Tracks when this coordinator first saw each node as up or joining.
 
-    Some delays of groups count from these times (`core.view.decision_time`). A new coordinator begins to count again,
-    which only delays some decisions.
+    Some placement delays start at these times (`core.view.decision_time`). A new coordinator restarts them, which only
+    delays some decisions.
     """
 
     def __init__(self) -> None:
@@ -184,12 +185,12 @@ class NodeUptimes:
         self._future_times = FutureTimes()
 
     def reset(self) -> None:
-        """Forget when each node was first seen, so that counting begins again."""
+        """Discard the recorded times, so that every node's uptime restarts at zero."""
         self._up_since.clear()
         self._joining.clear()
 
     def decision_time(self, view: ClusterView, wall_s: float) -> DecisionTime:
-        """Return all the times on which a decision made now depends."""
+        """Update the node uptimes, and return them with the current time as input for group placement."""
         up = view.authority.up()
         up_since = {
             node: (known[0], min(known[1], wall_s))

@@ -99,17 +99,17 @@ class GroupOwner:
     def on_resource_state(
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
     ) -> None:
-        """Record the state of a resource, as its host reported it."""
+        """Record the state of a resource, as its resource host process reported it."""
         self._run_of(group).record_state(resource, state, detail, flags)
         self._view.dirty.add(group)
 
     def on_contact_lost(self, resources: frozenset[str]) -> None:
-        """Record that the connection to the host of these resources was lost. The resources may still run."""
+        """Record that the connection to these resources' host process was lost. The resources may still run."""
         for run in self.runs.values():
             run.contact_lost(resources)
 
     def on_host_lost(self, resources: frozenset[str]) -> None:
-        """Record that the host of these resources has died."""
+        """Record that the host process of these resources has died."""
         for group, run in self.runs.items():
             if resources & run.resources.keys():
                 run.host_lost(resources)
@@ -126,7 +126,10 @@ class GroupOwner:
     def run(
         self, group: str, now: float, incarnation: str, order: StartOrder, *, lease_valid: bool, up: bool
     ) -> list[Output]:
-        """Run the group if it is assigned to this incarnation of the node. Otherwise terminate its resources."""
+        """Reconcile one group on this node, and return the commands for the resource hosts.
+
+        If the group is not assigned to this incarnation of the node, its resources are terminated.
+        """
         self.due.pop(group, None)
         known = self._view.assignments.get(group)
         if known is None:
@@ -205,7 +208,7 @@ class GroupOwner:
         return [*needed, *(HostCommand(group, command) for command in commands), *self._settled_outputs(group, run)]
 
     def _needs_reset(self, run: GroupRun, now: float, wall_s: float) -> str:
-        """Return the resource whose hung disk requires a reset of this node now, or ""."""
+        """Return the name of a resource whose hung disk requires a reboot of this node now, or ""."""
         group = run.group
         if not (hanging := run.resource_with_hanging_disk(self._view.resources_of.get(group, {}))):
             run.reset_due_at = None
@@ -218,9 +221,9 @@ class GroupOwner:
         return ""
 
     def _may_start(self, run: GroupRun, assignment: Assignment, order: StartOrder, now: float) -> bool:
-        """Return True if the group may start now, because it need not wait for other groups.
+        """Return True if the group need not wait for other groups before it starts (behaviours 03 §11 to §13).
 
-        Once this has returned True, the group is not checked again until its next start (behaviours 03 §11 to §13).
+        Once this has returned True, the group is not checked again until its next start.
         """
         group, spec = run.group, self._view.groups.get(run.group)
         self.delayed_groups.discard(group)
@@ -245,16 +248,16 @@ class GroupOwner:
         return False
 
     def _starting_here(self) -> int:
-        """Return how many groups are starting here, or 0 if there is no limit, because counting is slow."""
+        """Return how many groups are starting on this node. Without `start_limit`, skip counting and return 0."""
         if not self._view.cluster_spec.start_limit:
             return 0
         begun = (self.runs[other] for other in self._begun if other in self.runs and other != CORE_GROUP)
         return sum(1 for other in begun if other.has_pending_changes())
 
     def _resume(self, run: GroupRun, assignment: Assignment, now: float) -> None:
-        """Resume from the last written status if a previous daemon of this incarnation ran the group.
+        """After a daemon restart, restore the group's state from its last status record.
 
-        Otherwise, only restore how long its resources took to start and to stop.
+        If that record is from another assignment or incarnation, restore only the resources' start and stop durations.
         """
         written = self._view.facts.get((self.node, run.group))
         previous = (written.record.incarnation, written.record.number) if written is not None else None
@@ -266,7 +269,7 @@ class GroupOwner:
             run.inherit_durations(last_durations(self._view, run.group))
 
     def _unreported_host(self, spec: ResourceSpec) -> str:
-        """Return the name of the resource's dedicated host if it may run there and that has not reported, or ""."""
+        """Return the name of the resource's dedicated host process if its first report is still missing, or ""."""
         own = dedicated_host_of(spec)
         needed = host_of(spec) != SHARED_HOST or own in self.dedicated_hosts
         return own if needed and not self.dedicated_hosts.get(own, False) else ""
@@ -285,7 +288,6 @@ class GroupOwner:
             self._pending_status[group] = status
 
     def _terminate_foreign_group(self, group: str, *, end: bool) -> list[Output]:
-        """Terminate what still runs here of a group that was deleted or belongs to another node."""
         self.stuck_groups.pop(group, None)
         run = self.runs.get(group)
         commands = run.end() if run is not None and end else ()
@@ -315,9 +317,9 @@ class GroupOwner:
         return [GroupSettled(group, online)]
 
     def prepare(self, group: str) -> list[Output]:
-        """Prepare the resource hosts of this node for the start of a group.
+        """Notify the resource hosts that a group may soon start here, so that they can prepare.
 
-        The hosts are prepared if the group moves to this node, or if the group's owner is suspected (rule 5).
+        That happens during a move to this node, or while the owner is suspected and this node would take over (rule 5).
         """
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)
@@ -332,7 +334,6 @@ class GroupOwner:
         return [Prepare(group)]
 
     def _may_move_here(self, assignment: Assignment, group: str, *, suspected: bool) -> bool:
-        """Return True if the group moves to this node, or would move here if its suspected owner were lost."""
         if assignment.phase == "stop" and assignment.to == self.node:
             return True
         if not suspected:
@@ -350,10 +351,10 @@ class GroupOwner:
         return bool(self._pending_status)
 
     def report_status(self, now: float) -> CommitRequest | None:
-        """Return the transaction that writes the changed status records, or None if none is due.
+        """Return the etcd transaction that writes the changed group statuses, or None if none is due.
 
-        It is guarded by this incarnation's membership record (rule 14), and by each status that it replaces. etcd can
-        apply a transaction after its sender has given up, and such a late one must not overwrite a newer status.
+        It is a compare-and-swap on this node's membership record (rule 14) and on each previous status. etcd can apply
+        a transaction after its sender has timed out, and such a late write must not overwrite a newer status.
         """
         view = self._view
         me = view.authority.members.get(self.node)
@@ -377,10 +378,7 @@ class GroupOwner:
         return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
 
     def on_status_outcome(self, outcome: Outcome) -> None:
-        """Process the outcome of a status transaction.
-
-        Its groups are rechecked, which finds what is still unwritten.
-        """
+        """Handle the result of writing group statuses, and recheck those groups for anything still unwritten."""
         if isinstance(outcome, Responded):
             self._status_revision = outcome.result.position.revision
         self._view.dirty |= self._status_sent

@@ -1,9 +1,8 @@
-"""Make all decisions of the daemon: take inputs, and return orders, requests and commands as outputs.
+"""The daemon's state machine: cluster membership, group placement, and running the local groups.
 
-`DaemonDecisions` combines `core.authority.membership` with the coordinator's and the owner's work on groups. It uses
-no asyncio, sockets or processes. `node.service` runs it with asyncio, and the simulator runs it step by step. Both
-execute the outputs and feed back the outcomes of requests. Most inputs are only stored; `step` then checks everything
-that has changed.
+It does no I/O. The daemon runs it with asyncio, and the simulator runs it step by step. Both execute its outputs
+(messages to the sentinel, etcd requests, commands for resource hosts) and feed back the results. Most inputs are only
+stored; `step` then processes everything that has changed.
 """
 
 from __future__ import annotations
@@ -56,10 +55,10 @@ An election loses at most the first two attempts. After that the store is slow, 
 
 
 class DaemonDecisions:
-    """Makes the daemon's decisions.
+    """The daemon's state machine for membership, group placement and the local groups. It does no I/O.
 
-    Pass inputs, call `step`, then `take_outputs` the outputs and wait until `deadline`. After a report from the
-    sentinel, a step is needed only if `needs_step` says so.
+    Feed it inputs, call `step`, execute what `take_outputs` returns, and wait until `deadline`. After a report from the
+    sentinel, a step is needed only if `needs_step` returns True.
     """
 
     def __init__(
@@ -113,7 +112,7 @@ class DaemonDecisions:
     # ---------------------------------------------------------------- inputs
 
     def on_report(self, report: Report) -> None:
-        """Record a report of the sentinel."""
+        """Record the sentinel's report on this node's lease and its peers' heartbeats."""
         if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
             self.view.all_dirty = True
@@ -131,13 +130,13 @@ class DaemonDecisions:
             self._settled = None
 
     def on_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
-        """Record the paths that the sentinel measured, and the nodes that two machines claim to be."""
+        """Record the state of the network paths to peers, and the node IDs that two machines are using."""
         self.paths, self._claimed_twice, self._paths_reported = paths, duplicate_nodes, False
 
     def on_full_read(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
-        """Load a full read of the store into the cache. With `sent_at`, the read can also renew the lease.
+        """Load a full read of etcd into the cache. If its send time is given, the read also renews the lease.
 
-        A new daemon on a node that is alone has no time for a second read to renew its lease (rule 3).
+        In a single-node cluster, a restarted daemon has no time for a second read before the lease expires (rule 3).
         """
         items = tuple(items)
         self.view.reset(position, items)
@@ -178,15 +177,15 @@ class DaemonDecisions:
     def on_resource_state(
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
     ) -> None:
-        """Record the state of a resource and the flags of its type, as its host reported them."""
+        """Record the state and flags of a resource, as its resource host process reported them."""
         self._group_owner.on_resource_state(group, resource, state, detail, flags)
 
     def on_host_connected(self, resources: frozenset[str]) -> None:
-        """Record that a host of these resources has connected. It must get the orders for their replicas again."""
+        """Record that the host process of these resources has connected, so their replica commands are resent."""
         self._replicas.forget(resources)
 
     def on_replica_state(self, resource: str, state: ReplicaState) -> None:
-        """Record what a host reports about the replica of a resource."""
+        """Record the state of a resource's local replica, as its resource host process reported it."""
         self._replicas.on_report(resource, state)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
@@ -195,41 +194,38 @@ class DaemonDecisions:
         return run.spec_for_host(spec) if run is not None else spec
 
     def on_contact_lost(self, resources: frozenset[str]) -> None:
-        """Record that the connection to the host of these resources was lost.
-
-        The state of these resources is unknown until their host reports again.
-        """
+        """Record that the connection to these resources' host process was lost, so that their state is unknown."""
         self._group_owner.on_contact_lost(resources)
         self._replicas.forget(resources)
 
     def on_host_lost(self, resources: frozenset[str]) -> None:
-        """Record that the host of these resources has died."""
+        """Record that the host process of these resources has died."""
         self._group_owner.on_host_lost(resources)
 
     def update_shared_host(self, *, ready: bool) -> None:
-        """Record whether the shared host has reported its resources.
+        """Record whether the default resource host process has reported its resources.
 
-        Losing the connection to the shared host only delays this node's admission.
+        While it has not, this node's admission to the cluster is delayed. Nothing else is affected.
         """
         self._shared_host_ready = ready
         self.membership.can_host = ready and self._keys_known
 
     def update_keys(self, *, known: bool) -> None:
-        """Record whether this node has requested newer shared keys from the others. Until then, it does not join.
+        """Record whether this node has checked its peers for newer shared keys. Until then, it does not join.
 
-        The first store that responds could be an evicted machine's.
+        With outdated keys, it could join a cluster that an evicted machine has started.
         """
         self._keys_known = known
         self.membership.can_host = known and self._shared_host_ready
 
     def update_dedicated_host(self, host: str, *, known: bool) -> None:
-        """Record whether a dedicated host has reported its resources, or the connection to it was lost."""
+        """Record whether a single-resource host process has reported its state (True) or disconnected (False)."""
         self._group_owner.dedicated_hosts[host] = known
 
     def is_command_valid(self, command: BringOnline, now: float) -> bool:
-        """Return True if a delayed command to bring a resource online may still be sent.
+        """Return True if a delayed start command may still be sent.
 
-        The assignment, the incarnation and the lease must still be valid.
+        The group must still be assigned to this incarnation of the node, and the lease must be valid.
         """
         spec, report = command.spec, self.sentinel_report
         run, known = self.runs.get(spec.group), self.view.assignments.get(spec.group)
@@ -252,10 +248,10 @@ class DaemonDecisions:
         return is_assigned_here and self.is_up and now < report.lease_until and report.ended != incarnation
 
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
-        """Record that a delayed command to bring a resource online was not sent.
+        """Record that a delayed start command was dropped: the resource has failed if `why` is set, else is offline.
 
-        If `why` is set, the resource has failed. A resource without this command does not run. If the connection to its
-        host was lost meanwhile, nothing is recorded, because the host's next report shows the state.
+        If the connection to its resource host was lost meanwhile, nothing is recorded: the host's next report has the
+        state.
         """
         run = self.runs.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
@@ -263,18 +259,18 @@ class DaemonDecisions:
             self._group_owner.on_resource_state(spec.group, spec.id, "failed" if why else "offline", why)
 
     def online_resources(self) -> list[ResourceSpec]:
-        """Return the resources that are online on this node, as their hosts report."""
+        """Return the specs of the resources that are online on this node."""
         found = (r for run in self.runs.values() for r, one in run.resources.items() if one.state == "online")
         return [self.view.resources[resource].record for resource in found if resource in self.view.resources]
 
     def runs_here(self, group: str, resource: str) -> bool:
-        """Return True if the resource runs on this node, as its host last reported."""
+        """Return True if the resource is known to be running on this node."""
         run = self.runs.get(group)
         one = run.resources.get(resource) if run is not None else None
         return one is not None and one.known and one.state not in STOPPED_STATES
 
     def forget_dedicated_host(self, host: str) -> None:
-        """Forget a dedicated host that was stopped. No resource was running in it."""
+        """Drop the state of a single-resource host process that was stopped because it was idle."""
         self._group_owner.dedicated_hosts.pop(host, None)
 
     def take_all_offline(self) -> None:
@@ -283,16 +279,13 @@ class DaemonDecisions:
         self.view.all_dirty = True
 
     def leave(self) -> None:
-        """Leave the cluster cleanly. `left` becomes True when this node has left.
-
-        All groups must have stopped on this node before.
-        """
+        """Begin leaving the cluster cleanly; `has_left` becomes True when done. Stop all local groups first."""
         self.membership.leaving = True
 
     # ---------------------------------------------------------------- the step
 
     def step(self, now: float) -> None:
-        """Decide everything that is due now."""
+        """Run one iteration: process all changed inputs and expired timers, and queue the resulting outputs."""
         report = self.sentinel_report
         if report is None:
             self._due = None  # nothing can be decided before the first report of the sentinel
@@ -350,11 +343,11 @@ class DaemonDecisions:
 
     @property
     def deadline(self) -> float | None:
-        """When the next step is due, in seconds since boot, or None."""
+        """When `step` must be called next, in seconds since boot, or None."""
         return self._due
 
     def needs_step(self, now: float) -> bool:
-        """Return False if the last step had nothing to do, no report has changed since then, and nothing is due."""
+        """Return False if `step` can be skipped: the daemon is idle, its inputs are unchanged, and no timer is due."""
         report = self.sentinel_report
         if report is None or self._settled is None:
             return True
@@ -363,7 +356,7 @@ class DaemonDecisions:
         return self._due is not None and self._due <= now
 
     def _has_nothing_to_do(self, report: Report, now: float) -> bool:
-        """Return True if the daemon waits for nothing. Otherwise some rules need a step in each heartbeat interval."""
+        """Return True if the daemon is idle. Otherwise it needs a step in every heartbeat interval."""
         view, authority = self.view, self.view.authority
         return (
             self.is_up
@@ -379,7 +372,7 @@ class DaemonDecisions:
         )
 
     def _is_calm(self, node: int) -> bool:
-        """Return True if this node has nothing to do about a node. Only the coordinator admits and declares down."""
+        """Return True if `node`'s membership needs no action here. Only the coordinator admits or expels peers."""
         authority = self.view.authority
         if authority.coordinator and len({self.node, node, authority.coordinator.record.node}) == 3:
             return True
@@ -387,7 +380,6 @@ class DaemonDecisions:
         return bool(known and known.record.state == "up" and not known.record.suspicion and node not in authority.joins)
 
     def _touched(self, now: float, *, newly_leading: bool) -> set[str]:
-        """Return the groups to check: those that changed or are due, or all if a role or the lease has changed."""
         everything = self.view.all_dirty or newly_leading
         touched = set(self.view.groups) | set(self._group_owner.runs) if everything else self.view.dirty
         self.view.dirty, self.view.all_dirty = set(), False
@@ -414,7 +406,7 @@ class DaemonDecisions:
             self._send(CommitRequest(purposes.RecordResets(), guards, writes))
 
     def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
-        """Write this node's status: software, watchdog, lapses and paths (rule 14: only while it is up)."""
+        """Write this node's status records, but only while it is a cluster member (rule 14)."""
         if not self.is_up:
             return
         incarnation = self.membership.incarnation
@@ -440,7 +432,7 @@ class DaemonDecisions:
                 self._send(request)
 
     def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
-        """Return False while other nodes report their paths, or while this node needs the store for its lease."""
+        """Return True if the network path status may be written now. Nodes take turns, and lease renewal goes first."""
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a partition
@@ -477,10 +469,7 @@ class DaemonDecisions:
                 self._send(request)
 
     def _in_order(self, groups: set[str]) -> list[str]:
-        """Sort the groups: the core group first, then higher priorities.
-
-        The order is the same on every machine and in every replay.
-        """
+        """Sort groups in start order: the core group first, then by priority. The order is deterministic."""
         known = self.view.groups
         return sorted(groups, key=lambda g: known[g].record.start_rank if g in known else (True, 0, g))
 
@@ -492,7 +481,7 @@ class DaemonDecisions:
         self._outputs.append(StoreRequest(self._next_id, request, factor))
 
     def take_outputs(self) -> list[Output]:
-        """Return the outputs since the last call, and forget them."""
+        """Return and clear the queued outputs: messages to the sentinel, etcd requests, and resource commands."""
         outputs, self._outputs = self._outputs, []
         return outputs
 
@@ -515,11 +504,11 @@ class DaemonDecisions:
 
     @property
     def being_stopped(self) -> bool:
-        """True if this node's intent is *stopping*, and was written for its current incarnation."""
+        """True if a stop of this node was requested after it last started."""
         return self._takes_groups and self.view.node_intent(self.node).stopping
 
     def clear_stopping(self) -> None:
-        """Remove *stopping* from a starting node's intent. The write is retried until the cache shows it."""
+        """At startup, clear the `stopping` flag that the node's last shutdown left in etcd. Call until it is gone."""
         known = self.view.node_intents.get(self.node)
         if self._takes_groups or known is None or not known.record.stopping:
             self._takes_groups = True  # from now on, *stopping* is meant for this incarnation

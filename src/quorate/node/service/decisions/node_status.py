@@ -1,4 +1,4 @@
-"""Build the writes of a node's own status: its software, watchdog, lapses, and which nodes it hears.
+"""Build the etcd transactions for a node's status records: software, watchdog, lease expiries and paths.
 
 An unchanged status is not written again. A write succeeds only if the node is up in this incarnation (design §4 rule
 14) and the previous status has not changed.
@@ -23,18 +23,18 @@ from quorate.model.records import Guard, Put, Unchanged, guard
 
 
 def report_software(view: ClusterView, node: int, ours: Software) -> CommitRequest | None:
-    """Return the write of this node's software status, once the store is initialized."""
+    """Build the transaction that publishes this node's software versions, or None if none is needed."""
     return _status_request(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
 
 
 def report_watchdog(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
-    """Return the write that says that this incarnation has a watchdog, once it is armed."""
+    """Build the transaction that publishes this node's watchdog timeout, or None if unarmed or unchanged."""
     ours = WatchdogStatus(incarnation=incarnation, timeout_s=armed_s)
     return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
 
 def report_lapses(view: ClusterView, node: int, ours: LapsesStatus | None) -> CommitRequest | None:
-    """Return the write that reports a suspension or a stall of this node."""
+    """Build the transaction that publishes this node's lease expiries and stalls, or None if unchanged."""
     return _status_request(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
 
@@ -45,9 +45,9 @@ def report_paths(
     not_hearing_us: frozenset[int],
     duplicate_nodes: tuple[int, ...],
 ) -> CommitRequest | None:
-    """Return the write of which nodes this node hears on each network; None until networks and paths are known.
+    """Build the transaction that publishes whose heartbeats arrive on each network, or None if none is needed.
 
-    `not_hearing_us` are the nodes that this node hears, but that report not hearing it.
+    `not_hearing_us` are the peers whose heartbeats arrive, but that report not receiving this node's.
     """
     member = view.authority.members.get(node)
     networks = {known.record.name: known.record.id for known in view.networks.values()}
@@ -83,7 +83,6 @@ def _status_request(
     known: Versioned[Software] | Versioned[WatchdogStatus] | Versioned[PathsStatus] | Versioned[LapsesStatus] | None,
     ours: Value,
 ) -> CommitRequest | None:
-    """Return the request that writes a status, or None if the store already has it."""
     member, key = view.authority.members.get(node), keys.status(node, kind)
     if member is None or (known is not None and known.record == ours):
         return None

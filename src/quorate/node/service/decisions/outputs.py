@@ -1,4 +1,4 @@
-"""The outputs of the daemon's decisions. `node.service` and the simulator execute them."""
+"""The commands and events that the daemon's state machine emits. The daemon or the simulator executes them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SHARED_HOST = "shared"
 
 
 class StoreRequest(LocalValue):
-    """An output: execute a store request, and call `outcome` with the same `id`."""
+    """An etcd request for the daemon to execute. Its result goes to `on_outcome` with the same `id`."""
 
     id: int
     request: Request
@@ -26,14 +26,14 @@ class StoreRequest(LocalValue):
 
 
 class HostCommand(LocalValue):
-    """An output: send a command to the host of one of the group's resources."""
+    """A command for the daemon to send to the host process of one of a group's resources."""
 
     group: str
     command: Command
 
 
 class ReplicaOrder(LocalValue):
-    """An output: send the next step for its replica to the host of a replicated resource."""
+    """A command for the local replica of a replicated resource, to be sent to its resource host process."""
 
     spec: ResourceSpec
     step: Open | Close | Seal | Follow | Rebuild | Create | Adopt | UseSetting
@@ -42,26 +42,26 @@ class ReplicaOrder(LocalValue):
 
 
 class Prepare(LocalValue):
-    """An output: notify the resource hosts that a group may soon come online on this node."""
+    """A hint for the resource hosts that a group may soon start on this node."""
 
     group: str
 
 
 class NeedHost(LocalValue):
-    """An output: connect to a dedicated host that has not reported yet."""
+    """A request that the daemon connect to a single-resource host process that has not reported yet."""
 
     host: str
 
 
 class GroupSettled(LocalValue):
-    """An output: a group on this node has reached its desired state (`online` is True), or has left it."""
+    """An event: a group on this node has reached its desired state (`online` is True), or has left it."""
 
     group: str
     online: bool
 
 
 class AssignmentDecided(LocalValue):
-    """An output for the log and for explanations: the coordinator requests an assignment."""
+    """An event for the log: the coordinator has decided on a group's new assignment."""
 
     assignment: Assignment
 
@@ -82,10 +82,10 @@ Output = (
 
 
 def host_of(spec: ResourceSpec) -> str:
-    """Return the name of the host in which a resource runs."""
+    """Return the name of the resource host process in which a resource runs."""
     return dedicated_host_of(spec) if spec.separate_monitor else SHARED_HOST
 
 
 def dedicated_host_of(spec: ResourceSpec) -> str:
-    """Return the name of the dedicated host that runs only this resource while `separate_monitor` is set."""
+    """Return the name of the separate host process that this resource gets if `separate_monitor` is set."""
     return f"{OWN_PREFIX}{spec.id[:8]}"

@@ -57,7 +57,7 @@ RECONNECT_GRACE_S: Final = 10.0
 
 
 class ReplicaManager:
-    """Runs this node's replicas, including standbys."""
+    """Manages this node's primaries and standbys of replicated resources (PostgreSQL, Redis, DRBD)."""
 
     def __init__(self, node: int, view: ClusterView) -> None:
         self._node = node
@@ -77,7 +77,7 @@ class ReplicaManager:
         """Until when the primaries wait for replicas to reconnect, in seconds since boot."""
 
     def on_resume(self, now: float, frozen: Collection[str]) -> None:
-        """Record that this node has resumed the `frozen` groups. The replicas of all other groups were killed."""
+        """Record that the `frozen` groups were thawed because the lease is back. All other replicas were killed."""
         self._reconnect_until = now + RECONNECT_GRACE_S
         for resource in list(self._steps):
             known = self._view.resources.get(resource)
@@ -85,11 +85,11 @@ class ReplicaManager:
                 del self._steps[resource]
 
     def reconnect_deadline(self, now: float) -> float | None:
-        """Return when the reconnect period after a suspension ends, or None if it is over."""
+        """Return until when a thawed primary waits for its standbys to reconnect, or None if it no longer waits."""
         return self._reconnect_until if now < self._reconnect_until else None
 
     def on_report(self, resource: str, state: ReplicaState) -> None:
-        """Record what a host reports about its replica."""
+        """Record the state of a resource's local replica, as its resource host process reported it."""
         known = self._view.resources.get(resource)
         state = replace(state, data=state.data and data_identity(state.data, state.adoption))
         if known is not None and self._states.get(resource) != state:
@@ -100,7 +100,6 @@ class ReplicaManager:
             self._view.dirty.add(known.record.group)
 
     def _needs_another_resync(self, resource: str, state: ReplicaState) -> bool:
-        """Return True if a replica has finished a full resync as its last order, and already needs another."""
         before, known = self._states.get(resource), self._view.replication.get(resource)
         if before is None or known is None or not isinstance(self._steps.get(resource), Rebuild):
             return False
@@ -108,9 +107,9 @@ class ReplicaManager:
         return was_whole and not (state.complete and state.fits)
 
     def forget(self, resources: frozenset[str]) -> None:
-        """Forget the replicas of a host that has connected, or whose connection was lost.
+        """Discard the state of these replicas after their host process has connected or disconnected.
 
-        The host opens them again, and then reports them.
+        They are then reopened, and their state is reported again.
         """
         for resource in resources:
             self._states.pop(resource, None)
@@ -118,7 +117,7 @@ class ReplicaManager:
             self._orders.pop(resource, None)
 
     def promotion(self, spec: ResourceSpec, incarnation: str) -> Promotion | None:
-        """Return the parameters with which the replica starts as primary, or None if it must not."""
+        """Return the parameters for promoting the local replica to primary, or None if it must not be promoted."""
         known, state = self._view.replication.get(spec.id), self._states.get(spec.id)
         if known is None or state is None:
             return None
@@ -132,7 +131,7 @@ class ReplicaManager:
     def step(
         self, group: str, now: float, incarnation: str, busy: frozenset[purposes.Purpose]
     ) -> Iterator[ReplicaOrder | CommitRequest]:
-        """Yield the orders for the hosts of a group's replicas, and the transactions to write."""
+        """Reconcile a group's local replicas: yield commands for their resource hosts, and etcd transactions."""
         assignment = self._view.assignments.get(group)
         for spec in self._view.resources_of.get(group, {}).values():
             state = self._states.get(spec.id)
@@ -178,7 +177,7 @@ class ReplicaManager:
     def _wanted(
         self, spec: ResourceSpec, assignment: Assignment, state: ReplicaState, incarnation: str, now: float
     ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild | Create | Adopt | UseSetting]:
-        """Yield the next step of a replica, or the record that must be written first."""
+        """Yield the next command for a local replica, or the replication record that must be written first."""
         known = self._view.replication.get(spec.id)
         leads = (assignment.owner, assignment.incarnation, assignment.phase) == (self._node, incarnation, "run")
         # Before a disk stops, its users must stop. They write, and would wait forever for a lost replica.
@@ -264,34 +263,33 @@ class ReplicaManager:
                 yield wanted
 
     def _unconfirmed(self, resource: str, state: ReplicaState) -> PendingSetting | None:
-        """Return the last order to a primary if the primary has not confirmed it."""
+        """Return the last synchronous replication setting sent to the primary if it is unconfirmed, else None."""
         number, setting = self._orders.get(resource, (-1, None))
         return PendingSetting(setting=setting) if state.order != number else None
 
     def _record_for_start(
         self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState
     ) -> ReplicationRecord:
-        """Return the record with which the primary starts. It waits for no member that is lost or does not follow."""
+        """Return the replication record for the primary's start, without standbys that are down or not following."""
         if record.durability[-1].primary != self._node:
             return record
         available = () if state.is_not_followed else self._view.authority.up()
         return record_for_start(record, durability_policy_of(self._view, spec), available)
 
     def _has_reported(self, resource: str, data: str) -> bool:
-        """Return True if the store says that this node has this data. Otherwise it would count as lost."""
+        """Return True if etcd records that this node has an intact replica with the data identity `data`."""
         known = self._view.replicas.get(resource, {}).get(self._node)
         return known is not None and known.record.is_intact(data)
 
     def _first_record(self, state: ReplicaState) -> ReplicationRecord:
-        """Return the record for data that was just created, or that the first owner already had."""
         generation = max((1, *state.position[:1]))
         alone = (DurabilityRecord(primary=self._node),)
         return ReplicationRecord(data=state.data, durability=alone, generation=generation)
 
     def _followers(self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState) -> Mapping[int, Position]:
-        """Return the in-sync replicas on which the primary relies.
+        """Return the positions of the primary's in-sync standbys, by node.
 
-        A replica that is no longer needed is used until the others are in sync.
+        A standby that is being removed is included until all the others are in sync.
         """
         # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
         statuses = replica_statuses(self._view, spec.id)
@@ -305,7 +303,7 @@ class ReplicaManager:
     # ---------------------------------------------------------------- the store
 
     def _record_request(self, spec: ResourceSpec, record: ReplicationRecord) -> CommitRequest:
-        """Return the transaction that writes a record, unless the record, the assignment or this node has changed."""
+        """Build the transaction for a replication record. It fails if the assignment or membership has changed."""
         view, key, place = self._view, keys.REPLICATION + spec.id, keys.ASSIGNMENT + spec.group
         guards = (
             Unchanged(keys.member(self._node), view.authority.members[self._node].revision),
@@ -315,7 +313,7 @@ class ReplicaManager:
         return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(record)),))
 
     def on_outcome(self, resource: str, request: CommitRequest, outcome: Outcome) -> None:
-        """Process a request's outcome, and remember whether the store now lists the local data as incomplete."""
+        """Handle the result of a replication write, and note whether it marked the local replica as out of sync."""
         known = self._view.resources.get(resource)
         if known is None:
             return
@@ -357,7 +355,7 @@ class ReplicaManager:
     def _report(
         self, spec: ResourceSpec, state: ReplicaState, incarnation: str, now: float, *, urgent: bool
     ) -> CommitRequest | None:
-        """Return the transaction that reports the replica; None if there is nothing new, or if it is too early."""
+        """Build the transaction for a replica's status, or return None if it is unchanged or rate-limited."""
         status, known = (
             self._build_status(spec, state, incarnation),
             self._view.replicas.get(spec.id, {}).get(self._node),

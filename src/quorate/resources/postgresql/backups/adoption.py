@@ -1,4 +1,4 @@
-"""Adopts a data directory that the administrator has named, and discards replicas from before the adoption."""
+"""Make an existing or restored PostgreSQL data directory the primary's data, and discard older replicas."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ from quorate.sdk.resource_type import ResourceFailed
 T = TypeVar("T")
 
 ORIGIN_FILE: Final = "quorate.adopted"
-"""The file that holds the `Origin` of the data. Base backups and pgBackRest backups include it."""
+"""The file in the data directory that holds its `Origin`. Base backups and pgBackRest backups include it."""
 WRITE_ORIGIN: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN_FILE, STANDBY_MARK=STANDBY_MARKER)
 
 
 class Origin(Value, frozen=True, kw_only=True):
-    """Records the adoption from which the data originate."""
+    """Identifies the restore or `replica adopt` command that a PostgreSQL data directory descends from."""
 
     number: int = 0
     used_timeline: int = 0
@@ -39,7 +39,7 @@ class Origin(Value, frozen=True, kw_only=True):
 
 
 class DataAdopter:
-    """Inspects and adopts the data directory and its siblings. All methods raise ResourceProblem."""
+    """Inspects and activates a data directory that the administrator supplies. Methods raise ResourceProblem."""
 
     def __init__(self, directories: Directories, server: Server) -> None:
         self._directories, self._server = directories, server
@@ -55,7 +55,7 @@ class DataAdopter:
             raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
 
     async def origin(self, directory: str) -> Origin:
-        """Return the origin of the data in a directory."""
+        """Read which restore or adoption a data directory descends from. Return an empty record if none."""
 
         def work() -> Origin:
             try:
@@ -66,9 +66,9 @@ class DataAdopter:
         return await self.run_io(work)
 
     async def inspect(self, settings: Settings, directory: str) -> FoundData:
-        """Describe the data in `directory` (default: the data directory).
+        """Return the path and PostgreSQL version of the database in `directory` (default: the data directory).
 
-        Raise ResourceFailed if they cannot be adopted.
+        Raise ResourceFailed if it cannot be used as the resource's data.
         """
         data, named = Path(settings.data_folder), Path(directory or settings.data_folder)
 
@@ -98,9 +98,9 @@ class DataAdopter:
         return await self.run_io(work)
 
     async def adopt(self, settings: Settings, adoption: Adoption) -> int:
-        """Move the adopted data into the data directory. Return the highest timeline used so far.
+        """Rename the directory that the administrator chose to the data directory. Return the last used timeline.
 
-        The server must be stopped. The previous data are kept in a sibling directory. After a crash, a second call
+        The server must be stopped. The previous data is kept in a sibling directory. After a crash, a second call
         finishes the job.
         """
         data = settings.data_folder
@@ -119,11 +119,11 @@ class DataAdopter:
         return used
 
     async def is_discarded(self, settings: Settings, given_up: Collection[str]) -> bool:
-        """Return True if the data directory holds one of these databases. Works without its PostgreSQL binaries."""
+        """Return True if the data directory's system identifier is in `given_up`. Needs no PostgreSQL binaries."""
         return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_folder)) in given_up
 
     async def discard(self, settings: Settings) -> None:
-        """Mark the data as an incomplete copy without a version, which forces a new base backup."""
+        """Invalidate the data directory (mark it incomplete, delete PG_VERSION) to force a new base backup."""
         await self._directories.mark_incomplete(settings)
         await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
 
@@ -135,7 +135,7 @@ def read_system_id(directory: str) -> str | None:
 
 
 def require_renamable(*directories: Path) -> None:
-    """Raise ResourceFailed for a mount point. Only the mount table reveals a bind mount within one file system."""
+    """Raise ResourceFailed if a directory is a mount point or bind mount, and so cannot be renamed."""
     for directory in directories:
         if not directory.is_symlink() and mount_of(directory).point == directory.resolve():
             raise ResourceFailed(

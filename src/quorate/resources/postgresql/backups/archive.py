@@ -54,7 +54,7 @@ def parse_wal_state(row: Row) -> WalState:
 
 
 async def foreign_timeline(repository: Repository, database: Database, wal: WalState) -> int:
-    """Return the highest timeline that a diverged copy of this database has archived, or 0 if none is detected."""
+    """Return the highest timeline that a diverged copy of this database has archived, or 0 if none is found."""
     timelines, own = await repository.timelines(database), wal.history
     if (newest := max(timelines, default=0)) > own.timeline:
         return newest
@@ -66,7 +66,7 @@ async def foreign_timeline(repository: Repository, database: Database, wal: WalS
 
 
 async def shared_timeline(repository: Repository, database: Database, wal: WalState, after: int) -> int:
-    """Return the highest timeline above `after` that the archive shares with a primary, or 0."""
+    """Return the highest timeline above `after` in both the WAL archive and the primary's history, or 0 if none."""
     own = wal.history
     for timeline in sorted(await repository.timelines(database) & {own.timeline, *own.ancestors}, reverse=True):
         if timeline > after and await _has_same_branch(repository, database, own, timeline):

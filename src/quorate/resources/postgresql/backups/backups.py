@@ -1,4 +1,4 @@
-"""The resource's entry point for backups. Long operations run in background tasks, so they never delay a failover."""
+"""Schedules a PostgreSQL resource's backups and restores in background tasks, so none delays a failover."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> b
 
 
 class Backups:
-    """Manages the backups of one replica. `settings` returns the current properties."""
+    """Manages the backups of one PostgreSQL replica. `settings` returns the resource's current properties."""
 
     def __init__(
         self, context: Context, directories: Directories, server: Server, settings: Callable[[], Settings]
@@ -87,7 +87,7 @@ class Backups:
 
     @property
     def problem(self) -> str:
-        """Return the backup problems that the administrator should know about, or ""."""
+        """Return the current backup warnings for the resource's status, or "" if there are none."""
         if not self._settings().backup_options:
             return ""
         if not self._is_primary:
@@ -107,9 +107,9 @@ class Backups:
         return "; ".join(filter(None, problems))
 
     async def before_promotion(self) -> None:
-        """Pause the archiver until this primary is confirmed as the repository's writer.
+        """Pause WAL archiving until the new primary has verified that it may write to the backup repository.
 
-        `step_as_primary` reports any failure.
+        Errors are ignored here, because `step_as_primary` reports them.
         """
         await self._stop_work()
         self._is_primary = True
@@ -134,7 +134,7 @@ class Backups:
         return self._work is None or self._work.done()
 
     async def step_as_standby(self) -> None:
-        """Start a standby's periodic repository check if it is due. For a stopped standby, run no programs."""
+        """On a standby, start the periodic check of the backup repository, if it is due and the server runs."""
         if self._settings().backup_options and self._is_idle and running_time_s() >= self._due_s:
             try:
                 if runs := self._server.running:
@@ -240,9 +240,9 @@ class Backups:
     async def seed_replica(
         self, query_primary: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool
     ) -> bool:
-        """Seed the empty data directory from a backup.
+        """Fill a new replica's empty data directory from a backup, instead of copying from the primary.
 
-        Return False if that is impossible. `query_primary` queries the primary.
+        Return False if that is impossible. `query_primary` returns the primary's current state.
         """
         if (primary := await query_primary()) is None:
             return False
@@ -261,7 +261,7 @@ class Backups:
         return True
 
     async def handle_job(self, body: Json) -> Json:
-        """Start a user-requested job (idempotent), and return its state immediately. Raise ResourceProblem."""
+        """Start a backup or restore job (idempotent by job id), and return its state. Raise ResourceProblem."""
         request = msgspec.convert(body, DatabaseJobRequest)
         if not re.fullmatch("[a-z0-9]{1,32}", request.id):
             raise ResourceFailed("the id of a job must have 1 to 32 small letters and digits")
@@ -316,7 +316,7 @@ class Backups:
         return DatabaseJob(backups=tuple(one.info for one in catalog.backups))
 
     async def _archive(self, request: DatabaseJobRequest) -> DatabaseJob:
-        """Archive all commits. Do nothing on a standby, or if this resource has never written to the repository."""
+        """Archive all committed WAL. Do nothing on a standby, or if this resource never wrote to the repository."""
         if not self._is_primary or self._trouble == NEEDS_RESTART:
             return DatabaseJob()
         self._jobs.set_progress(request.id, "archiving the newest commits")
@@ -344,7 +344,10 @@ class Backups:
         return DatabaseJob(found=found, warnings=choice.warnings)
 
     async def _verify(self, request: DatabaseJobRequest) -> DatabaseJob:
-        """Restore the newest backup up to a new restore point. Later WAL could create a tablespace that is in use."""
+        """Verify the newest backup by restoring it up to a restore point that is created now.
+
+        Replay stops there because later WAL could create a tablespace in a directory that the live database uses.
+        """
         maintainer, report, location = (
             self._primary(),
             partial(self._jobs.set_progress, request.id),

@@ -13,7 +13,7 @@ from quorate.sdk.resource_type import ResourceFailed
 
 
 class Database(LocalValue, kw_only=True):
-    """One database of a stanza. A major upgrade adds another one."""
+    """One PostgreSQL database cluster in a pgBackRest stanza. A major upgrade adds another one."""
 
     system_id: str
     version: str
@@ -37,7 +37,7 @@ class Backup(LocalValue, kw_only=True):
 
 
 class Catalog(LocalValue):
-    """The contents of a stanza, oldest first. It has no databases if the stanza does not exist."""
+    """The databases and backups in a pgBackRest stanza, oldest first. Empty if the stanza does not exist."""
 
     databases: tuple[Database, ...] = ()
     backups: tuple[Backup, ...] = ()

@@ -11,11 +11,10 @@ from quorate.model.text.amounts import format_size
 from quorate.sdk.resource_type import ResourceFailed
 
 MAX_RESERVE_BYTES: Final = 1 << 30
-"""The cap on the reserve, which is otherwise 5% of each disk."""
+"""The upper bound of the free space that a restore leaves on each disk. Below it, the reserve is 5% of the disk."""
 
 
 def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
-    """Return the free space above the reserve on each disk that holds, or will hold, one of these directories."""
     places = (
         next(one for one in (path, *path.parents) if one.exists()) for path in map(Path, filter(None, directories))
     )
@@ -34,7 +33,7 @@ def require_space(directories: Iterable[str], size_bytes: int) -> None:
 
 
 def require_reserve(directories: Iterable[str]) -> None:
-    """Raise ResourceFailed if a disk is nearly full. The space that the WAL will need is not known in advance."""
+    """Raise ResourceFailed if a disk is nearly full. Restores poll this, as WAL replay needs unpredictable space."""
     for place, spare in _spare_bytes(directories).items():
         if spare < 0:
             raise ResourceFailed(f"the disk of {place} is nearly full, so the copy was given up; free some space there")

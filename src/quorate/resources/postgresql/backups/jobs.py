@@ -16,7 +16,7 @@ CANCEL_TIMEOUT_S: Final = 1.0
 
 
 class Jobs:
-    """The backup and restore jobs of one replica, by id."""
+    """Runs the backup and restore jobs of one PostgreSQL replica, and tracks their state by job id."""
 
     def __init__(self) -> None:
         self._states: dict[str, DatabaseJob] = {}
@@ -46,9 +46,9 @@ class Jobs:
         self._states[name] = DatabaseJob(progress=progress)
 
     def state(self, name: str) -> DatabaseJob:
-        """Return a job's state.
+        """Return a job's progress or result. Raise ResourceFailed if the job has failed.
 
-        Raise ResourceFailed if it has failed, because the host masks secrets only in errors.
+        A failure is raised, not returned, because the resource host masks secrets only in exception messages.
         """
         if name in self._failures:
             raise ResourceFailed(self._failures[name])
@@ -67,7 +67,7 @@ class Jobs:
 
 
 async def cancel(*tasks: asyncio.Task[object]) -> None:
-    """Cancel tasks, and wait briefly. A killed program that hangs on a network share must not delay a failover."""
+    """Cancel tasks, and wait only briefly, so that a program stuck on a network share cannot delay a failover."""
     for task in tasks:
         task.cancel()
     if tasks:

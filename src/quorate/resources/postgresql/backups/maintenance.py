@@ -1,4 +1,4 @@
-"""Maintains a primary's repository: the stanza, the writer record, a gapless WAL archive and scheduled backups."""
+"""Maintains a primary's pgBackRest repository: its stanza and ownership, the WAL archive and backups."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ OTHER_DATABASE: Final = (
 
 
 def due_backup_type(settings: Settings, backups: Sequence[Backup], now_s: float) -> str:
-    """Return the pgBackRest type (`full` or `incr`) of the scheduled backup that is due, or ""."""
+    """Return the pgBackRest type (`full` or `incr`) of the scheduled backup that is due, or "" if none is."""
     full = [one for one in backups if one.info.kind == "full"]
     for kind, schedule, made in (
         ("full", settings.full_backup_schedule, full),
@@ -61,14 +61,14 @@ def due_backup_type(settings: Settings, backups: Sequence[Backup], now_s: float)
 
 
 def now_s() -> float:
-    """Return the wall-clock time, because schedules are times of day."""
+    """Return the Unix time. Backup schedules are times of day, so a monotonic clock would not do."""
     return datetime.now(UTC).timestamp()
 
 
 class RepositoryMaintainer:
-    """Maintains the repository for one primary and configuration.
+    """Maintains the pgBackRest repository on behalf of one primary, until its role or configuration changes.
 
-    `query` queries the primary. All methods raise ResourceProblem.
+    `query` runs a statement on the primary. All methods raise ResourceProblem.
     """
 
     def __init__(
@@ -83,7 +83,7 @@ class RepositoryMaintainer:
         """The backups from which the current data can be restored, oldest first."""
         self.is_writer = False
         self.problem = ""
-        """Why this primary has read-only access, or why it needs a new repository."""
+        """A warning for the administrator, such as why this primary may not write to the repository, or ""."""
         self._context, self._repository, self._other, self._record, self._query = (
             context,
             repository,
@@ -102,7 +102,7 @@ class RepositoryMaintainer:
         return running_time_s() >= self._check_due_s or (self.is_writer and needs_backup)
 
     async def maintain(self, wanted: str = "") -> Catalog:
-        """Do any due work, or take a backup of the type `wanted`. Return the repository's new catalog."""
+        """Check the repository, take any backup that is due or `wanted` (`full`, `incr`), and return its catalog."""
         async with self._backup_lock:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.check()
@@ -158,7 +158,10 @@ class RepositoryMaintainer:
         await self._record.update(self._repository.location, **fields)
 
     async def check(self, *, find_gaps: bool = False, take_over: bool = False) -> Catalog:
-        """Determine whether this primary is the writer, and fill archive gaps. With `take_over`, become the writer."""
+        """Check whether this primary may write to the backup repository. If so, fill gaps in the WAL archive.
+
+        With `take_over`, claim a repository that another resource writes to. Return the repository's catalog.
+        """
         async with self._check_lock:
             repository, self._check_due_s = self._repository, 0.0
             record, catalog = (
@@ -206,10 +209,10 @@ class RepositoryMaintainer:
     async def _check_additional(
         self, record: BackupRecord, wal: WalState, origin: Origin, *, take_over: bool, is_new: bool
     ) -> None:
-        """Raise if an additional repository has another writer, because pgBackRest archives to all of them.
+        """Raise if another resource writes to an additional repository, because pgBackRest archives to all.
 
-        An empty one may be an unmounted share. It is initialized only with `take_over`, or if the first one `is_new`
-        too.
+        An empty repository may be an unmounted share. It is initialized only with `take_over`, or if the first
+        repository is empty too (`is_new`).
         """
         empty = 0
         for further in self._repository.additional():
@@ -239,7 +242,7 @@ class RepositoryMaintainer:
             self.is_writer = False
 
     async def _become_reader(self, writer: str) -> None:
-        """Switch to read-only access. `writer` is empty if the repository belongs to another database."""
+        """Stop archiving to the repository. `writer` names its owner, or is "" if it holds another database."""
         self.is_writer, self._is_gapless, self.backups = False, False, []
         other = (
             f"{writer} writes to the repository; that is right for a rehearsal. Only if this database replaces it, "
@@ -272,7 +275,6 @@ class RepositoryMaintainer:
     async def _claim(
         self, record: BackupRecord, catalog: Catalog, known: Writer | None, wal: WalState, origin: Origin
     ) -> tuple[Catalog, Writer]:
-        """Record this primary as the repository's writer, and only then let it archive."""
         repository, timeline = self._repository, wal.history.timeline
         if is_new := not catalog.databases or catalog.databases[-1].system_id != wal.system_id:
             await repository.run("stanza-upgrade" if catalog.databases else "stanza-create")
@@ -313,7 +315,7 @@ class RepositoryMaintainer:
         await self._update_record(only_reads=False, timeline=wal.history.timeline)
 
     async def _complete_archive(self, catalog: Catalog, wal: WalState) -> None:
-        """Archive missing files. The newest backup counts only if the WAL from it to the current data has no gap."""
+        """Archive missing WAL files. Record the newest backup as usable only if the WAL after it has no gap."""
         first = min((one.info.timeline for one in self.backups), default=wal.history.timeline)
         await add_history_files(self._repository, catalog.databases[-1], wal, first)
         if self.backups:

@@ -32,7 +32,7 @@ def check_schedules(settings: Settings) -> tuple[NodeCheck, ...]:
 async def check_options(
     settings: Settings, programs: Path, run: Callable[..., Awaitable[tuple[bool, str]]]
 ) -> tuple[NodeCheck, ...]:
-    """Return a failed check for each error in `backup_options`. `run` takes a program's argv and environment."""
+    """Validate `backup_options` by executing pgBackRest through `run`. Return a failed check for each error."""
     if not (options := split_options(settings.backup_options)):
         return ()
     lines = "".join(f"{name}={value}\n" for name, value in options if name != "stanza")

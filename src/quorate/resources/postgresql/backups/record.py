@@ -20,21 +20,22 @@ class BackupRecord(Value, frozen=True, kw_only=True):
     """
 
     writer: str = ""
-    """The random id under which this resource writes. No copy of the data or of the configuration contains it."""
+    """The random id that identifies this resource to the backup repository. It is stored only here, so a copy of the
+    data or of the configuration cannot impersonate the resource."""
     location: str = ""
     only_reads: bool = False
     timeline: int = 0
-    """The last timeline on which this resource was the writer."""
+    """The last timeline on which this resource wrote to the backup repository."""
     backup: str = ""
     backup_s: float = 0.0
     verified_s: float = 0.0
     verify_began_s: float = 0.0
     verify_failed_s: float = 0.0
     loss: str = ""
-    """What has gone missing from the repository since the last scheduled or manual backup."""
+    """A description of the backups or WAL that the repository has lost since the last scheduled or manual backup."""
 
     def for_location(self, location: str) -> BackupRecord:
-        """Return this record if it describes `location`, or else an empty one with the same writer."""
+        """Return this backup state if it is for the repository at `location`. Else keep only its `writer` id."""
         return self if location == self.location else BackupRecord(writer=self.writer, location=location)
 
 
@@ -52,18 +53,18 @@ class RecordChanges(TypedDict, total=False):
 
 
 class StoredRecord:
-    """Persists the `BackupRecord` in the cluster database. Once a primary has its id, backups work without it."""
+    """Stores a resource's backup state in the cluster database, and caches it so that backups survive an outage."""
 
     def __init__(self, context: Context) -> None:
         self.value: BackupRecord | None = None
         self._context = context
         self._stored: BackupRecord | None = None
         self._token: int | None = None
-        """The assignment under which this node owns the record."""
+        """The resource's fencing token at the time when this node, as primary, loaded the record."""
         self._lock = asyncio.Lock()
 
     async def read(self) -> BackupRecord:
-        """Read the record from the cluster database. Raise ResourceFailed."""
+        """Read the resource's backup state from the cluster database. Raise ResourceFailed."""
         try:
             stored = await self._context.stored_values.read(BACKUP_RECORD)
             return decode(stored, BackupRecord) if stored else BackupRecord()
@@ -73,12 +74,15 @@ class StoredRecord:
             raise ResourceFailed(f"the record of the backups cannot be read: {problem}") from problem
 
     async def refresh(self) -> BackupRecord:
-        """Reload the record that the primary has written. Raise ResourceFailed."""
+        """Reload and cache the backup state that the primary has stored. Raise ResourceFailed."""
         self.value, self._token = await self.read(), None
         return self.value
 
     async def acquire(self) -> BackupRecord:
-        """Return the record for a primary, creating and storing a writer id if needed. Raise ResourceFailed."""
+        """Return the backup state for use by the primary. Raise ResourceFailed.
+
+        On first use, generate and store the id with which this resource claims the backup repository.
+        """
         if self.value is None or self._token != self._context.token:
             record = await self.read()
             if not record.writer:
@@ -91,7 +95,7 @@ class StoredRecord:
         return self.value
 
     async def update(self, location: str, **fields: Unpack[RecordChanges]) -> None:
-        """Update fields of the primary's record. If the write fails, the next call retries it."""
+        """Update fields of the backup state in the cluster database. The next call retries a failed write."""
         async with self._lock:
             self.value = record = replace((await self.acquire()).for_location(location), **fields)
             if record != self._stored:

@@ -1,6 +1,6 @@
 """Restores a backup and replays the WAL archive. The result is a stopped standby whose WAL ends at the target.
 
-The restored data are never promoted here. The cluster does that later, on an unused timeline.
+The restored database is never promoted here. The cluster does that later, on an unused timeline.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ CONTROL_DATA: Final = read_script(__file__, "control-data")
 
 
 class RecoveryResult(LocalValue, kw_only=True):
-    """Where a recovery has ended. The times are wall-clock times, or 0 if PostgreSQL did not log them."""
+    """The point at which WAL replay stopped, with the commit times before and after it (0 if not logged)."""
 
     timeline: int
     end_lsn: int
@@ -68,7 +68,7 @@ def format_time(time_s: float) -> str:
 
 
 class Recovery:
-    """One restore into the empty directories of `settings`. All methods raise ResourceProblem."""
+    """Restores one backup into empty directories, and replays the archived WAL. Methods raise ResourceProblem."""
 
     def __init__(self, repository: Repository, settings: Settings, programs: Path, backup: Backup) -> None:
         self._repository, self._settings, self._programs, self._backup = repository, settings, programs, backup
@@ -87,9 +87,9 @@ class Recovery:
         await self._repository.run("--repo=1", *arguments, "restore", limit_ms=LONG_TIMEOUT_MS)
 
     async def replay_wal(self, target: RestoreTarget, history: TimelineHistory, must_reach: int = 0) -> RecoveryResult:
-        """Replay the archive along `history` up to the target.
+        """Replay the archived WAL along the timelines of `history`, up to the recovery target.
 
-        Without a target, reach at least the LSN `must_reach`.
+        If `target` has no time or name, replay all WAL, and fail if it ends before the LSN `must_reach`.
         """
         newest, _ = await self._repository.newest_segment(self._backup.database, history)
         stop = f"name={target.name}"
@@ -157,7 +157,6 @@ class Recovery:
         return end.output
 
     async def _recovery_end(self) -> tuple[int, int, int]:
-        """Return the timeline and LSN up to which WAL was replayed, and the WAL segment size."""
         end = await self._repository.shell(CONTROL_DATA, str(self._programs), self._settings.data_folder)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the restored database cannot be read: {end.text}")

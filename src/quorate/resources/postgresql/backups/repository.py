@@ -1,4 +1,4 @@
-"""Runs pgBackRest. Each call has its own sandbox, so it never delays or outlives the server's operations."""
+"""Runs pgBackRest, each call in a separate sandbox, so that it cannot block the server or leave processes."""
 
 from __future__ import annotations
 
@@ -41,7 +41,8 @@ LONG_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 MAX_BYTES: Final = 32 << 20
 CONFIG_FILE: Final = "pgbackrest.conf"
 ARCHIVER_CONFIG_FILE: Final = "pgbackrest-archive.conf"
-"""The archiver's configuration. It names a repository only once the primary is confirmed as the writer."""
+"""The pgBackRest configuration for `archive_command`. It names a repository only once the primary has verified that
+it may write there."""
 _OVERFLOW: Final = "pgbackrest-overflow.conf"
 """Lets pgBackRest apply `archive-push-queue-max` while the archiver is paused. It names no usable repository."""
 _DISCARD: Final = "# discard"
@@ -85,13 +86,13 @@ class Repository:
 
     @property
     def unused_passphrases(self) -> list[str]:
-        """Return the repositories, such as repo1, whose passphrase pgBackRest ignores because they have no cipher."""
+        """Return the repositories (such as repo1) that have a passphrase but no cipher, and so are unencrypted."""
         text = self._written.get(CONFIG_FILE, "")
         return [one for one in re.findall(r"(?m)^(repo\d+)-cipher-pass=", text) if f"{one}-cipher-type=aes" not in text]
 
     @property
     def options(self) -> dict[str, str]:
-        """Return the administrator's options, without the secret ones."""
+        """Return the pgBackRest options from the property `backup_options`, which excludes the secret ones."""
         return dict(split_options(self.settings.backup_options))
 
     @property
@@ -105,7 +106,7 @@ class Repository:
         return self.options.get("stanza", "main")
 
     def additional(self) -> Iterator[Repository]:
-        """Yield the repositories after the first one, for reading only."""
+        """Yield a read-only accessor for each additional pgBackRest repository (repo2, repo3 and so on)."""
         numbers = {int(found[1]) for name in self.options if (found := re.match(r"repo(\d+)-", name))}
         for number in sorted(numbers - {1}):
             other = copy.copy(self)
@@ -119,7 +120,7 @@ class Repository:
         return (await self.shell(IS_READ_ONLY, f"{directory}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
-        """Write pgBackRest's configuration. `before_change` must cancel all work that uses the previous one."""
+        """Update pgBackRest's configuration files. `before_change` must cancel all work that uses the old ones."""
         if not settings.backup_options:
             raise ResourceFailed(NO_BACKUPS)
         files = await self._files(settings)
@@ -216,7 +217,7 @@ class Repository:
         return {int(name[:8], 16) for name in names if re.match("[0-9A-F]{8}", name)}
 
     async def history(self, database: Database, timeline: int) -> TimelineHistory:
-        """Return the history of a timeline. It has no ancestors if the archive has no file for it."""
+        """Read a timeline's history from the WAL archive. It has no ancestors if the history file is missing."""
         return parse_history(timeline, await self._text(database, history_file_name(timeline)) or "")
 
     async def newest_segment(self, database: Database, history: TimelineHistory) -> tuple[str, float]:
@@ -233,7 +234,10 @@ class Repository:
         return "", 0.0
 
     async def writer(self, catalog: Catalog) -> Writer | None:
-        """Return the recorded writer. Just after a major upgrade, only the previous archive has the file."""
+        """Read the file that says which resource may write to the repository. Return None if there is none.
+
+        Archives of earlier major versions are searched too, because the new one lacks the file just after an upgrade.
+        """
         for database in reversed(catalog.databases):
             if (text := await self._text(database, WRITER_FILE)) is not None:
                 try:

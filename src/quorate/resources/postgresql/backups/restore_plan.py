@@ -1,4 +1,4 @@
-"""Chooses the backup and timeline for a restore. By default, it follows the group's own history (decision 0294)."""
+"""Chooses the backup and timeline for a restore, by default from this resource's history (decision 0294)."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ class RestorePlan(LocalValue, kw_only=True):
     history: TimelineHistory
     is_previous_database: bool
     is_foreign: bool
-    """True if the backup belongs to another resource, as in a rehearsal."""
+    """True if the backup belongs to another resource, as in a test restore."""
     warnings: tuple[str, ...]
 
 
 async def plan_restore(repository: Repository, record: BackupRecord, request: DatabaseJobRequest) -> RestorePlan:
-    """Return the newest backup from which the target can be reached. Raise ResourceProblem."""
+    """Plan a restore from the newest backup that can reach the recovery target. Raise ResourceProblem."""
     catalog, target = await repository.catalog(), request.target
     if lacks_backup(record, catalog) and not target.backup:
         raise ResourceFailed(

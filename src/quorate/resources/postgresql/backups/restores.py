@@ -78,7 +78,7 @@ class Restores:
     async def restore_alongside(
         self, record: BackupRecord, request: DatabaseJobRequest, report: Callable[[str], None]
     ) -> tuple[RestorePlan, FoundData]:
-        """Restore into new sibling directories. Those of a verification are never marked complete, and are deleted."""
+        """Restore a backup into new directories next to the live ones. For a verification, delete them afterwards."""
         async with self._lock:
             settings = self._repository.settings
             await self._drop_unfinished(settings)
@@ -99,7 +99,7 @@ class Restores:
             return restore_plan, found
 
     async def clean_up(self) -> None:
-        """Delete the leftovers of interrupted restores. A failover cannot wait for that."""
+        """Delete the leftovers of interrupted restores. This is deferred until now so as not to delay a failover."""
         if not self._is_clean and not self._lock.locked():
             async with self._lock:
                 await self._drop_unfinished(self._repository.settings)
@@ -178,7 +178,6 @@ class Restores:
         return Recovery(self._repository, settings, programs, backup)
 
     async def _drop_unfinished(self, settings: Settings) -> None:
-        """Delete the leftovers of failed or interrupted restores."""
         for job in await self._other.run_io(lambda: _unfinished(settings)):
             there = _beside(settings, job)
             # WAL replay may have linked a tablespace that another data directory uses.
@@ -193,7 +192,6 @@ class Restores:
 
 
 def _unfinished(settings: Settings) -> list[str]:
-    """Return the ids of the jobs whose directories are incomplete."""
     data = Path(settings.data_folder)
     begin = f"{data.name}.{RESTORE_SUFFIX}"
     return [

@@ -1,4 +1,4 @@
-"""Checks that a standby sees its primary's repository. After a failover, it would be too late to find out."""
+"""Checks that a standby can reach the primary's backup repository, so that backups survive a failover."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ CHECK_INTERVAL_S: Final = 300.0
 
 
 class StandbyCheck:
-    """Checks that the repository has the writer and the newest backup that the cluster has recorded."""
+    """Checks that this node sees the same backup repository as the primary, with the newest backup in it."""
 
     def __init__(self, repository: Repository) -> None:
         self.problem = ""
@@ -24,9 +24,9 @@ class StandbyCheck:
         self._due_s = 0.0
 
     async def run(self, record: BackupRecord) -> None:
-        """Check the repository if a check is due.
+        """Check the backup repository if a check is due, and store any error in `problem`.
 
-        Only a second failure counts, because the primary may be changing it.
+        An error is reported only after two consecutive failures, because the primary may be modifying the repository.
         """
         if record == self._verified and running_time_s() < self._due_s:
             return

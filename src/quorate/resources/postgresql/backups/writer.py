@@ -1,4 +1,4 @@
-"""Decides which resource may write to a repository, and whose history a restore follows (decision 0294)."""
+"""Decides which resource may write to a backup repository, and which timeline is restored (decision 0294)."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ TAKE_COMMAND: Final = "`quorate postgresql take-repository GROUP`"
 
 
 class Writer(Value, frozen=True, kw_only=True):
-    """The resource that writes to a repository."""
+    """Identifies the one PostgreSQL resource that may write to a pgBackRest repository. Stored in its archive."""
 
     id: str = ""
-    """Empty if the file is corrupt."""
+    """The resource's random id from `BackupRecord.writer`. Empty if the file is corrupt."""
     name: str = "an unknown resource"
     timeline: int = 0
-    """Its newest timeline. It is recorded before any WAL of this timeline is archived."""
+    """The writing resource's newest timeline. It is recorded before any WAL of this timeline is archived."""
     origin: Origin = Origin()
     foreign_timeline: int = 0
     """The highest timeline that a diverged copy of the database has archived, which version 1.0.0 allowed."""
@@ -30,19 +30,22 @@ class Writer(Value, frozen=True, kw_only=True):
 
 
 def writer_name(writer: Writer | None) -> str:
-    """Return the writer's name for messages."""
+    """Return a printable name for the resource that writes to the backup repository, for use in messages."""
     return printable_text(writer.name)[:100] if writer is not None else "perhaps another resource"
 
 
 def is_own_database(catalog: Catalog, system_id: str, origin: Origin) -> bool:
-    """Return True if the stanza is new, or belongs to this database or to one that it has replaced."""
+    """Return True if the pgBackRest stanza is empty, or holds this database or one that it has replaced."""
     return not catalog.databases or catalog.databases[-1].system_id in {system_id, *origin.given_up}
 
 
 def repository_access(
     record: BackupRecord, writer: Writer | None, catalog: Catalog, system_id: str, origin: Origin
 ) -> Literal["write", "read", "missing"]:
-    """Return a primary's access to a repository. `missing` means that it is not the one the cluster has recorded."""
+    """Return whether a primary may `write` to a backup repository, or only `read` it.
+
+    Return `missing` if it is not the repository that holds the resource's earlier backups, such as an unmounted share.
+    """
     known = {one.system_id for one in catalog.databases}
     if not is_own_database(catalog, system_id, origin) or (writer is not None and not writer.id):
         # A reader discards its WAL. So a writer becomes a reader only if another resource has taken over this database.
@@ -68,7 +71,7 @@ def is_reader(record: BackupRecord, writer: Writer | None) -> bool:
 def last_timeline(record: BackupRecord, writer: Writer | None, cluster_timeline: int) -> int:
     """Return the highest timeline that a restore may follow by default, or 0 if it is unknown.
 
-    `cluster_timeline` is the replicas' timeline. It is ahead of the records if the primary runs version 1.0.0.
+    `cluster_timeline` is the replicas' timeline. It can exceed the recorded ones if the primary runs Quorate 1.0.0.
     """
     recorded = writer.timeline if writer is not None else 0
     if is_reader(record, writer):

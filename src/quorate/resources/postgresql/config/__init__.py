@@ -1,1 +1,1 @@
-"""The properties of the type PostgreSQL, and the configuration files that follow from them."""
+"""The properties of the resource type PostgreSQL, and the configuration files generated from them."""

@@ -63,7 +63,7 @@ BACKUP_PROPERTIES: Final = (
 
 
 def split_options(entries: Collection[str]) -> list[tuple[str, str]]:
-    """Split entries into (name, value) pairs. A name may occur more than once."""
+    """Split `NAME=value` entries into (name, value) pairs. A name may occur more than once."""
     return [(name.strip(), value.strip()) for name, _, value in (entry.partition("=") for entry in entries)]
 
 
@@ -74,7 +74,7 @@ def local_repository(options: Mapping[str, str]) -> str:
 
 
 def archive_settings(backup_options: Collection[str], given: Collection[str], directory: str) -> dict[str, str]:
-    """Return the defaults for WAL archiving. `given` holds the names of the administrator's settings."""
+    """Return PostgreSQL's default WAL archiving settings. `given` names those that the administrator has set."""
     if backup_options:
         command = f"/bin/sh {directory}/{ARCHIVE_SCRIPT} %p %f"
         return {"archive_mode": "on", "archive_command": command, "archive_timeout": "60s"}

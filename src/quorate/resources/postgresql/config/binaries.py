@@ -19,9 +19,9 @@ class NoBinaries(Exception):
 
 
 def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
-    """Return the bindir for data of this major version, or that of the newest version if there are no data.
+    """Return the bindir of the data directory's major version, or of the newest one if `data_version` is "".
 
-    The data determine the version, so installing a newer one changes nothing. Raises NoBinaries.
+    So installing a newer PostgreSQL does not affect an existing database. Raises NoBinaries.
     """
     directories = [Path(settings.program_folder)] if settings.program_folder else _usual_directories(root)
     installed = {_version_in(directory): directory for directory in reversed(directories)}

@@ -32,7 +32,7 @@ from quorate.sdk.replicated_type import Replica
 REPLICATION_ROLE: Final = "quorate_replication"
 """The database role with which replicas connect to the primary."""
 COPY_APPLICATION_NAME: Final = "quorate-copy"
-"""The `application_name` of connections that copy data. It is not a valid node name."""
+"""The `application_name` with which a replica queries the primary or copies its data. No node can have this name."""
 STANDBY_NAME_PREFIX: Final = "quorate:"
 """The prefix of a standby's `application_name`. No node name can start with it.
 
@@ -43,7 +43,8 @@ SLOT_PREFIX: Final = "quorate_"
 """The name prefix of a standby's replication slot on the primary."""
 
 SOCKET_DIRECTORY: Final = "socket"
-"""The only subdirectory in which the server's user can create files."""
+"""The subdirectory for the server's Unix socket. Elsewhere in the run directory, the server's user cannot create
+files."""
 MAIN_CONF: Final = "postgresql.conf"
 REPLICATION_CONF: Final = "replication.conf"
 HBA_CONF: Final = "access.conf"
@@ -73,7 +74,10 @@ _KEEPALIVE: Final = {"keepalives_idle": "30", "keepalives_interval": "10", "keep
 
 
 class ReplicationConfig(LocalValue, kw_only=True):
-    """The replication configuration that changes at run time. A session recognizes each version by `number`."""
+    """The replication settings of a PostgreSQL server that change at run time.
+
+    `number` grows with each change and is visible in SQL, so the resource can tell when the server has reloaded.
+    """
 
     number: int = 0
     sync_standby_names: str = NO_STANDBY
@@ -140,7 +144,7 @@ def setting_lines(values: Mapping[str, str]) -> str:
 
 
 def replication_file(setting: ReplicationConfig, settings: Settings, directory: str, node: str) -> str:
-    """Return the contents of the file with the settings that change at run time."""
+    """Return the contents of `replication.conf`, which names the primary and the synchronous standbys."""
     values = dict(zip(REPLICATION_PARAMETERS, replication_values(setting, settings, directory, node), strict=True))
     if setting.syncs_slots and setting.primary is not None:
         values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
@@ -217,7 +221,7 @@ def _primary_parameters(primary: Replica, settings: Settings, directory: str) ->
 
 
 def local_conninfo(settings: Settings, directory: str) -> str:
-    """Return the conninfo string with which the resource connects to its own server as the superuser."""
+    """Return the conninfo string for a superuser connection to the local server, over its Unix socket."""
     values = {
         "host": f"{directory}/{SOCKET_DIRECTORY}",
         "port": str(settings.port),

@@ -10,8 +10,8 @@ FIXED_SETTINGS: Final = {
     "hot_standby": "on",
     "recovery_min_apply_delay": "0",
     "recovery_target_timeline": "latest",
-    "restart_after_crash": "off",  # `online` restarts it, and admits clients once the members have caught up
-    "restore_command": "",  # an archive could bring changes to a sealed replica
+    "restart_after_crash": "off",  # `online` restarts it, and admits clients once the standbys have caught up
+    "restore_command": "",  # an archive could change a replica that was detached for a failover
     "synchronous_commit": "on",
     "wal_log_hints": "on",  # pg_rewind needs it
 }
@@ -43,8 +43,8 @@ SESSION_SETTINGS: Final = {
 }
 """The settings of all the resource's sessions, including remote ones. They override defaults that users have set."""
 RECEIVER_SESSION: Final = {name: SESSION_SETTINGS[name] for name in ("client_encoding", "idle_session_timeout", "role")}
-"""The settings of the WAL receiver's session. It cannot run SQL, and PostgreSQL silently truncates
-`primary_conninfo` to 1023 bytes."""
+"""The settings of the WAL receiver's session. They are few, because it cannot run SQL, and because PostgreSQL
+silently truncates `primary_conninfo` to 1023 bytes."""
 LOCAL_SESSION: Final = SESSION_SETTINGS | {
     "client_min_messages": "error",
     "lc_messages": "C",

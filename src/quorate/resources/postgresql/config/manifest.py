@@ -133,7 +133,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of the resource, as typed values."""
+    """The type-specific properties of a PostgreSQL resource, as typed values."""
 
     data_folder: str
     program_folder: str

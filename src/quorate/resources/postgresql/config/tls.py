@@ -22,7 +22,7 @@ administrator requires one for every CA."""
 CERTIFICATE_FILE: Final = "certificate.pem"
 """The file with this node's certificate and key, so that both change atomically."""
 RECEIVER_CERTIFICATE_FILE: Final = "receiver.pem"
-"""The same for the WAL receiver. The file is empty while the replica follows no primary."""
+"""The file with the WAL receiver's certificate and key. It is empty while the replica has no primary."""
 MERGED_CA_FILE: Final = "socket/authorities.pem"
 """The file that merges `CA_FILE` with the administrator's CAs. The server's user writes it."""
 RESTART_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
@@ -42,7 +42,7 @@ HBA_METHODS: Final[Mapping[AuthMethod, tuple[str, str]]] = {
 
 
 class Login(LocalValue):
-    """One way to authenticate to another replica. `issuer` is the CA that signed this replica's certificate."""
+    """The method and password with which a replica logs in to another, and the CA (`issuer`) of its certificate."""
 
     method: AuthMethod
     issuer: str
@@ -69,7 +69,7 @@ def server_values(settings: Settings, directory: str) -> dict[str, str]:
 
 
 def client_values(login: Login, directory: str, certificate: str) -> dict[str, str]:
-    """Return the libpq parameters for a login. They name every file, or libpq would use those in the home directory."""
+    """Return libpq's TLS parameters. All files are named, so that libpq uses none from the home directory."""
     own, ca_file, nothing = f"{directory}/{certificate}", f"{directory}/{CA_FILE}", f"{directory}/none"
     values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": ca_file}
     match login.method:
@@ -82,7 +82,7 @@ def client_values(login: Login, directory: str, certificate: str) -> dict[str, s
 def scram_verifier(password: str, resource_id: str) -> str:
     """Return the SCRAM verifier (RFC 5803) for a password.
 
-    So the password itself appears neither in the server log nor in its statistics. PostgreSQL's default of 4096
+    Sending only the verifier keeps the password out of the server's log and statistics. PostgreSQL's default of 4096
     iterations costs 25 ms per login. A random 256-bit password needs only one.
     """
     rounds, salt = 1, hashlib.sha256(resource_id.encode()).digest()[:16]

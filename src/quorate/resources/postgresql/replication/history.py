@@ -1,8 +1,8 @@
 """Adds a history file for every timeline to the user's WAL archive, including numbers that no server has used.
 
-A restore finds the newest timeline by counting up, and silently stops at the first missing history file. The timeline
-is the generation, so a failed promotion leaves such a gap. So does a primary that is lost before it has archived its
-own file. Decision 0212 explains how the gaps are filled.
+A restore finds the newest timeline by counting up, and silently stops at the first missing history file. The cluster
+assigns a new timeline ID to each promotion, so a failed promotion leaves such a gap. So does a primary that is lost
+before it has archived its history file. Decision 0212 explains how the gaps are filled.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def earlier_history(history: str, timeline: int) -> str:
 
 
 class HistoryArchiver:
-    """Feeds history files to a primary's archiver, from its promotion until all are archived."""
+    """Queues missing timeline history files for a newly promoted primary's archiver, until all are archived."""
 
     def __init__(self, context: Context, server: Server, generation: int) -> None:
         self._context, self._server, self._generation = context, server, generation
@@ -49,7 +49,7 @@ class HistoryArchiver:
         self._is_done = False
 
     async def step(self) -> None:
-        """Make progress without waiting for the archiver. Raise QueryFailed or ResourceFailed."""
+        """Queue missing history files for archiving, and check on earlier ones. Raise QueryFailed, ResourceFailed."""
         if self._is_done:
             return
         rows = await self._server.query(statements.archiver_status(history_file_name(self._generation)))

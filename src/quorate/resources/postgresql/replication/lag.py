@@ -13,13 +13,14 @@ MAX_SAMPLES: Final = 2000
 CONNECT_STALL_S: Final = 10.0
 """A standby counts as stalled if it has neither held a connection nor replayed WAL for this long."""
 REPLAY_STALL_S: Final = 45.0
-"""The same for a standby that is streaming. By default, a read query may delay replay for 30 s."""
+"""A streaming standby is stalled after this long without replay progress. By default, a read query may delay replay
+for 30 s."""
 REBUILD_AFTER_S: Final = 120.0
 """A standby is rebuilt if it cannot use the WAL of a responsive primary for this long."""
 
 
 class LagTracker:
-    """Tracks when one primary wrote each part of its WAL, to compute lag. All times are from this node's clock."""
+    """Computes each standby's replication lag from timestamped samples of the primary's WAL position."""
 
     def __init__(self) -> None:
         self.by_node: dict[str, Lag] = {}
@@ -53,9 +54,9 @@ class StallDetector:
         self._is_connected = False
 
     def record(self, state: WalStatus, now_s: float) -> None:
-        """Record the standby's state.
+        """Record the standby's WAL status, and whether it has made progress.
 
-        A connection counts only if it lasts: an invalid WAL record causes a reconnect.
+        Only a lasting connection is progress, because a standby that hits an invalid WAL record keeps reconnecting.
         """
         last, self._last = self._last, state
         self._is_connected = state.is_streaming and last is not None and last.receiver == state.receiver
@@ -63,13 +64,16 @@ class StallDetector:
             self._worked_s = now_s
 
     def needs_rebuild(self, primary_problem: str, now_s: float) -> bool:
-        """Return True if only a rebuild can help. Call this after each query to the primary."""
+        """Return True if the standby has been stalled for long although its primary responds.
+
+        Call this after each query to the primary, with that query's error (or "") in `primary_problem`.
+        """
         if primary_problem or self._is_connected or self._last is None or self._last.replay in {"paused", "blocked"}:
             self._excused_s = now_s
         return now_s - max(self._worked_s, self._excused_s) >= REBUILD_AFTER_S
 
     def reason(self, primary_problem: str, now_s: float) -> str:
-        """Return why the standby makes no progress, or "". `primary_problem` says why it cannot reach its primary."""
+        """Return why the standby is stalled, or "" if it is not. `primary_problem` is any error from the primary."""
         if now_s - self._worked_s < (REPLAY_STALL_S if self._is_connected else CONNECT_STALL_S):
             return ""
         if self._last is None:  # sealed until the primary responds, or still replaying its own WAL

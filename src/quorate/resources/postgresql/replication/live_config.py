@@ -69,9 +69,9 @@ class LiveConfig:
         return self._is_loaded and replace(setting, number=self.current.number) == self.current
 
     async def write(self, primary: Replica | None = None, *, readers: bool = False) -> None:
-        """Write all files for the next start, with commits blocked.
+        """Write all configuration files for the server's next start, such that commits are blocked.
 
-        With `readers`, or if it follows a primary, the server will admit clients. It must then start as a standby.
+        With `readers` or a `primary`, the server will admit clients. It must then start as a standby.
         """
         await self._logins.renew()
         login = self._logins.accepted if primary else None
@@ -118,7 +118,7 @@ class LiveConfig:
         self._is_loaded = True
 
     async def check(self) -> None:
-        """Undo ALTER SYSTEM for cluster-managed settings, and record if the server uses other values.
+        """Undo ALTER SYSTEM for cluster-managed settings. Set `was_overridden` if the server uses other values.
 
         Raise QueryFailed.
         """
@@ -138,7 +138,7 @@ class LiveConfig:
         return replication_values(self.current, self._server.settings, str(self._directories.run), self._context.node)
 
     async def write_credentials(self) -> None:
-        """Write the current credentials for the next login to the primary. A sealed replica still gets none."""
+        """Write the current credentials for the next login to the primary. A replica without a primary gets none."""
         await self._logins.renew()
         await self._write_changes()
 
@@ -178,7 +178,6 @@ class LiveConfig:
         return int(end)
 
     async def _verify_commits_block(self) -> None:
-        """Commit small changes until one of them waits for a synchronous standby."""
         session = await self._server.session()
         try:
             async with asyncio.timeout(TIMEOUT_S):
@@ -197,7 +196,7 @@ class LiveConfig:
         settings, directory = self._server.settings, str(self._directories.run)
         own, login = self._logins.credentials, self._logins.accepted if self.current.primary else None
         files = {
-            # A sealed replica cannot log in, even if it has not read the file REPLICATION yet.
+            # A replica without a primary must not log in, even before it has reloaded `REPLICATION_CONF`.
             RECEIVER_CERTIFICATE_FILE: own.certificate + own.key if login else "",
             PASSFILE: password_file(login.password) if login and login.password else "",
             CA_FILE: own.authorities + own.revocation_lists,

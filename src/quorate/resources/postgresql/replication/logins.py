@@ -1,4 +1,4 @@
-"""Holds one replica's credentials, and determines how it authenticates to other replicas and they to it."""
+"""Holds a PostgreSQL replica's credentials, and chooses how replicas authenticate to each other."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, Context
 
 
 class Logins:
-    """The replication logins of one replica. Call `renew` before any other method."""
+    """Holds one replica's replication credentials, and chooses the login method. Call `renew` first."""
 
     def __init__(self, context: Context, server: Server) -> None:
         self.accepted: Login | None = None
-        """The login that another replica last accepted."""
+        """The method and password with which this replica last logged in to another one."""
         self._context, self._server = context, server
         self._credentials: Credentials | None = None
         self._stored_verifier = ""
@@ -51,7 +51,7 @@ class Logins:
             self._stored_verifier = wanted
 
     async def problem(self) -> str:
-        """Return any problem with the replication logins to this primary, or "". Raise QueryFailed."""
+        """Return a warning if TLS settings made with ALTER SYSTEM are being ignored, or else "". Raise QueryFailed."""
         names = ", ".join(name for (name,) in await self._server.query(statements.IGNORED_TLS))
         return names and f"ALTER SYSTEM cannot set {names}; use the property settings"
 
@@ -63,7 +63,7 @@ class Logins:
         return scram_verifier(self.credentials.passwords[0], self._context.resource_id)
 
     def is_final(self, login: Login | None) -> bool:
-        """Return True if a standby that streams with this login does not need to try another one."""
+        """Return True if this login is still valid, that is, no key rotation has replaced its CA or password."""
         return login is not None and login in self.candidates
 
     @property

@@ -33,7 +33,7 @@ from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 COPY_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 QUERY_TIMEOUT_S: Final = 1.0
-"""The timeout for a query to the primary. It is short because the cluster may want to seal this replica."""
+"""The timeout for a query to the primary. It is short so that a pending query cannot delay a failover."""
 MIN_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 300.0
 """The backoff after a failed rebuild doubles up to this value. Each attempt costs the primary a checkpoint."""
@@ -63,7 +63,7 @@ class Rebuilder:
         self._logins = logins
 
     async def query_state(self, primary: Replica) -> PrimaryState | None:
-        """Query a primary's WAL state. Return None if it does not respond, or is not promoted soon."""
+        """Query a primary's WAL state. Return None if it is unreachable, or still a standby after a short wait."""
         slot = [create_slot(slot_name(self._context.node))] * self._server.syncs_slots
         try:
             rows = await self._query(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=QUERY_TIMEOUT_S)
@@ -130,7 +130,7 @@ class Rebuilder:
         raise refusals[0]
 
     async def check(self, primary: Replica) -> list[str]:
-        """Raise ResourceProblem if a rebuild is impossible, at no cost to the primary. Return its tablespaces."""
+        """Raise ResourceProblem if this replica cannot be rebuilt. Else return the primary's tablespace paths."""
         found = await self._directories.inspect(self._server.settings)
         if found.usable or found.has_diverged:
             await self._require_same_database(primary)
@@ -147,7 +147,7 @@ class Rebuilder:
 
     @contextlib.contextmanager
     def attempt(self, primary: Replica) -> Iterator[None]:
-        """Wrap one rebuild attempt. During the backoff after a failed attempt, re-raise its error."""
+        """Wrap one attempt to rebuild the replica. During the backoff after a failure, re-raise that failure."""
         if self._failed is None or self._failed[0] != primary:
             self._pause_s = MIN_BACKOFF_S
         elif running_time_s() < self._next_s:
@@ -166,10 +166,10 @@ class Rebuilder:
     async def replace(
         self, primary: Replica, tablespaces: list[str], from_backup: Callable[[], Awaitable[bool]]
     ) -> None:
-        """Replace the data with the primary's. Call this after `check`, with the server stopped. Raise ResourceFailed.
+        """Replace the local data with the primary's, by pg_rewind, a restore or pg_basebackup.
 
-        The data are still marked incomplete afterwards. `from_backup` returns True if it has filled the empty
-        directories.
+        Call this after `check`, with the server stopped. The data directory stays marked as incomplete. `from_backup`
+        tries to restore a backup into the emptied directories, and returns True on success. Raise ResourceFailed.
         """
         found = await self._directories.inspect(self._server.settings)
         if found.usable:
@@ -213,7 +213,7 @@ class Rebuilder:
         return "" if copied.exit_code == 0 else "pg_rewind found no differences, which does not prove equal data"
 
     async def leave_standby_mode(self) -> None:
-        """Turn a stopped standby's data into a primary's. Raise ResourceFailed."""
+        """Take a stopped standby's data directory out of standby mode, for use as a primary. Raise ResourceFailed."""
         await self._unlock(STANDBY_MARKER, "standby.signal")
         result = await self._recover()
         self.progress = ""
@@ -221,10 +221,7 @@ class Rebuilder:
             raise ResourceFailed(f"the database of a previous replica cannot be used: {result.text}")
 
     async def _unlock(self, *files: str) -> None:
-        """Remove a stale lock file and these files from the data directory.
-
-        Raise ResourceProblem if a server uses it.
-        """
+        """Remove a stale lock file and `files` from the data directory. Raise ResourceProblem if it is in use."""
         await self._server.remove_stale_lock()
         result = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
         if result.exit_code != 0:
@@ -269,7 +266,7 @@ class Rebuilder:
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
         self.progress = detail
-        # The programs cannot use the passfile, because that of a sealed replica is empty.
+        # The programs cannot use the passfile, because it is empty while the replica has no primary.
         environment = {"PGPASSWORD": self._logins.accepted.password if self._logins.accepted else ""}
         step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_TIMEOUT_MS)
         return await wait_with_progress(self._context, detail, step)

@@ -24,7 +24,7 @@ PRIMARY_SLOTS: Final = f"""SELECT slot_name, active,
 slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
 wal_status = 'lost', pg_current_wal_lsn() - restart_lsn, safe_wal_size FROM {_SLOTS}
 WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S608 - all words are our own
-"""A subscription creates the slots pg_…_sync_… only while it copies a table."""
+"""Lists the primary's slots, except the pg_…_sync_… ones that a subscription uses while it copies a table."""
 FAILOVER_SLOTS: Final = f"""SELECT slot_name FROM {_SLOTS}
 WHERE newer->>'failover' = 'true' AND NOT temporary AND newer->>'invalidation_reason' IS NULL"""  # noqa: S608 - our own
 DROP_LEFT_OVER: Final = f"""SELECT slot_name, pg_drop_replication_slot(slot_name) FROM {_SLOTS}
@@ -47,7 +47,7 @@ class Slots:
         self._unused_since_s: dict[str, float] = {}
 
     async def step_as_primary(self) -> str:
-        """Drop the slots of absent standbys. Return any problems with user-created slots, or ""."""
+        """Drop the replication slots of absent standbys. Return warnings about user-created slots, or "" if none."""
         now_s, problems, local = running_time_s(), list[str](), list[str]()
         previous, self._unused_since_s = self._unused_since_s, {}
         for name, is_active, is_local, is_lost, held, room in await self._server.query(PRIMARY_SLOTS):

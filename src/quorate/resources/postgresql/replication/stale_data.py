@@ -1,7 +1,7 @@
-"""Prevents the promotion of stale data, which are behind the position that their replica has reported.
+"""Prevents the promotion of a replica whose WAL ends before the position that it reported earlier.
 
-That happens if the data were replaced by an older copy. The standbys could not follow such a primary, so it would
-continue alone, and they would overwrite their newer data with its data.
+That happens if its data directory was replaced by an older copy. The standbys could not follow such a primary, so it
+would continue alone, and a rebuild would overwrite their newer data.
 """
 
 from __future__ import annotations
@@ -17,16 +17,17 @@ MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARKER)
 
 
 def stale_data_error(server: Server) -> CannotComeOnlineHere:
-    """Return the error for data that are behind their reported position."""
+    """Return the error for a data directory that is older than the WAL position that this node once reported."""
     return CannotComeOnlineHere(
         f"the data in {server.settings.data_folder} are older than those that this node had before"
     )
 
 
 async def check_recovered(server: Server, wal: WalInspector, reached: tuple[int, ...], *, standby: bool) -> None:
-    """Check a server that has just started after a crash, or as a standby, and has not admitted clients yet.
+    """Check that a just-started server still has all WAL up to `reached`, before it admits clients.
 
-    Raise CannotComeOnlineHere if its WAL ends before `reached`, and ResourceFailed if it does not respond.
+    This applies after crash recovery or a start as standby. Raise CannotComeOnlineHere if its WAL ends earlier, and
+    ResourceFailed if it does not respond.
     """
     state = None if standby else await wal.state()
     while standby and state is None and server.running and not wal.refusal:

@@ -1,4 +1,4 @@
-"""Manages a primary's synchronous standbys (its members), and reports which standbys are in sync."""
+"""Manages a PostgreSQL primary's synchronous standbys, and reports which standbys are in sync."""
 
 from __future__ import annotations
 
@@ -30,15 +30,16 @@ CONNECT_TIMEOUT_S: Final = 5.0
 """How long a new primary waits while too few synchronous standbys are connected."""
 DROP_LAG_BYTES: Final = 128 << 20
 REJOIN_LAG_BYTES: Final = 16 << 20
-"""A member is dropped when its replay lags the best replica by `DROP_LAG_BYTES`, and readmitted within
-`REJOIN_LAG_BYTES`."""
+"""A standby stops being synchronous when its replay lags the best ones by more than `DROP_LAG_BYTES`. It becomes
+synchronous again once the lag is within `REJOIN_LAG_BYTES`."""
 
 
 def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:
-    """Return the standbys that are not far behind the best members. `applied` holds the replay LSN of each.
+    """Return the standbys whose replay LSN (in `applied`) is close to that of the best synchronous standbys.
 
-    A failover waits until every member has replayed all its WAL. The best members always stay, so that each commit
-    still has its `num_sync`. Non-members are not used as the baseline, because the cluster may never rely on them.
+    Laggards are left out because a failover waits until all synchronous standbys (`members`) have replayed their WAL.
+    The best `num_sync` always stay, so that commits can complete. Other standbys are not used as the baseline, because
+    the cluster may never rely on them.
     """
     best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:num_sync], default=0)
     return {
@@ -79,7 +80,6 @@ class SyncStandbys:
         return replace(self._setting.current, sync_standby_names=wanted, standby_slots=slots)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the application names of these nodes."""
         return tuple(map(standby_name, nodes))
 
     async def _wait_for(self, end: int) -> None:
@@ -99,7 +99,7 @@ class SyncStandbys:
                 )
 
     async def configure(self, names: tuple[str, ...], num_sync: int) -> None:
-        """Change the synchronous standbys. Commits block briefly, until the previous setting is surely out of use."""
+        """Set the synchronous standbys. Commits block briefly, until no backend uses the previous setting."""
         self._names, self._num_sync = names, num_sync
         if self._setting.is_active(self._wanted()):
             return
@@ -113,7 +113,7 @@ class SyncStandbys:
             await self._server.query(*statements.release_commits(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
-        """Return the flush LSN of each standby that the primary can rely on. First undo any ALTER SYSTEM.
+        """Return the flush LSN of each standby that is in sync, after undoing conflicting ALTER SYSTEM changes.
 
         A standby is omitted while it lacks commits that did not wait for it. If none is left, the cluster records that
         only the primary is in sync.
@@ -134,7 +134,7 @@ class SyncStandbys:
         return {node: has[node] for node in caught_up_standbys(applied, self._names, self._num_sync)}
 
     async def _terminate_impostors(self) -> None:
-        """Terminate sessions that impersonate a member, and rely on no standby that lacks the LSN they confirmed.
+        """Terminate sessions that pose as a synchronous standby, and distrust standbys behind their LSN.
 
         Until it restarts, PostgreSQL does not make a commit wait if it is below the highest confirmed LSN. That holds
         even if the LSN is far beyond the end of the WAL, and after the session has ended.

@@ -28,7 +28,7 @@ _LOG_FILE: Final = re.compile(rb"[a-z]+ ([^\n\0]+)")
 
 
 async def find_crash(directory: Path, data: Path) -> tuple[Failure, str] | None:
-    """Return the failure if a signal has killed one of the server's processes since it started."""
+    """Search the server log for a process killed by a signal. Return the failure kind and message, or None."""
     log = SmallFile("the log")
     with contextlib.suppress(ResourceProblem):
         found = await log.read(str(directory / CRASH_LOG), 1000, parse_crash)
@@ -46,7 +46,7 @@ def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
 
 
 def parse_crash(line: bytes) -> tuple[Failure, str] | None:
-    """Return the failure that a line of the server log reports, or None."""
+    """Parse a log line about a killed server process into a failure kind and a message. Else return None."""
     if (found := _KILLED.search(line.replace(_PARALLEL, _SESSIONS[0]))) is None:
         return None
     kind: Failure = "transient" if found[1] in _SESSIONS and found[2] in _CAUSES else "general"

@@ -40,29 +40,30 @@ class DataDirectory(LocalValue, kw_only=True):
     """The state of the data directory."""
 
     version: str = ""
-    """The PostgreSQL major version of the data. Empty if there are no data."""
+    """The PostgreSQL major version of the data directory. Empty if it holds no database."""
     is_complete: bool = True
     """False if an initdb or a copy of the data has not finished."""
     has_diverged: bool = False
-    """True if the data have changes that no primary of the cluster made, for example after a manual `pg_promote`."""
+    """True if the database has changes that no primary of the cluster made, for example after a manual `pg_promote`."""
     is_shutting_down: bool = False
-    """True if the lock file says so. After SIGTERM, a server refuses new clients and waits for the open sessions."""
+    """True if `postmaster.pid` says `stopping`. After SIGTERM, a server refuses new clients and waits for open
+    sessions."""
 
     @property
     def usable(self) -> bool:
-        """Return True if PostgreSQL can start with these data."""
+        """Return True if the data directory holds a complete database that has not diverged from the primary."""
         return bool(self.version) and self.is_complete and not self.has_diverged
 
 
 class Directories:
-    """Reads and modifies the directories of one resource, in a dedicated thread."""
+    """Reads and modifies a PostgreSQL resource's data and configuration directories, in a dedicated thread."""
 
     def __init__(self, resource_id: str, *, is_shared: bool = False) -> None:
         self.run = RUN_DIRECTORY / resource_id
         self.bindir = Path("/nowhere")
         """The bindir for the data that `inspect` last found."""
         self.version = ""
-        """The major version of these data. Empty if there are none."""
+        """The major version of the data directory that `inspect` last saw. Empty if it held no database."""
         self._found_for: tuple[str, str] | None = None
         self._id = resource_id
         self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=is_shared)
@@ -98,7 +99,7 @@ class Directories:
             raise CannotComeOnlineHere(str(problem)) from problem
 
     async def require_usable(self, settings: Settings) -> None:
-        """Raise CannotComeOnlineHere if PostgreSQL must not start with the data."""
+        """Raise CannotComeOnlineHere if the data directory is empty, incomplete, or has diverged."""
         found = await self.inspect(settings)
         if found.has_diverged:
             raise CannotComeOnlineHere(
@@ -109,7 +110,7 @@ class Directories:
             raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
 
     async def has_database(self, settings: Settings) -> bool:
-        """Return True if the data directory holds a database, other than an incomplete copy by this resource."""
+        """Return True if the data directory holds a database, other than this resource's unfinished base backup."""
         return await self._run(lambda: bool(data_version(settings)) and not self._has_own_marker(settings))
 
     def _has_own_marker(self, settings: Settings) -> bool:
@@ -190,9 +191,10 @@ class Directories:
         return await self._run(work)
 
     async def mark_incomplete(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
-        """Write the marker for incomplete data, and create their directories. Return all directories of the copy.
+        """Create the marker file that flags the data directory as incomplete, and any missing directories.
 
-        Raise CannotComeOnlineHere if a directory contains unrelated files, because the copy would delete them.
+        Return the data, WAL and tablespace directories. Raise CannotComeOnlineHere if one contains unrelated files,
+        because a base backup would delete them.
         """
         others = await self.check_replaceable(settings, tablespaces)
 
@@ -206,7 +208,7 @@ class Directories:
         return settings.data_folder, *others
 
     async def mark_complete(self, settings: Settings) -> None:
-        """Remove the marker for incomplete data."""
+        """Remove the marker file that flags the data directory as incomplete."""
 
         def work() -> None:
             with locate_file(str(_marker_path(settings))) as location:
@@ -255,7 +257,7 @@ class Directories:
 
 
 def data_version(settings: Settings) -> str:
-    """Return the PostgreSQL major version of the data, or "" if there are none. Raise OSError."""
+    """Return the major version in the data directory's PG_VERSION, or "" if that is missing. Raise OSError."""
     try:
         return read_head(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):
@@ -276,7 +278,7 @@ def _entries(directory: Path) -> list[Path]:
 
 
 def _linked_directories(settings: Settings) -> list[str]:
-    """Return the WAL and tablespace directories that the data use, unless another major version shares them."""
+    """Return the database's WAL and tablespace directories, except those that another major version shares."""
     data, own = Path(settings.data_folder), f"PG_{data_version(settings)}_"
     tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
     return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]

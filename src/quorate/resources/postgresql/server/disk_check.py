@@ -21,7 +21,7 @@ NO_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 """Effectively no timeout: a process that is blocked on a disk cannot be killed anyway."""
 CHECK_SCRIPT: Final = read_script(__file__, "check-disks")
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
-"""A full disk is not listed, because `FullDisk` handles it."""
+"""A full disk is not listed, because `FullDiskPolicy` handles it."""
 
 
 class DiskCheck:
@@ -35,7 +35,7 @@ class DiskCheck:
         self._is_reported = False
 
     def step(self) -> None:
-        """Start the next write if it is due."""
+        """Start the next test write to the database's disks in the background, if it is due."""
         if self._write is None or (self._write.done() and running_time_s() >= self._began_s + INTERVAL_S):
             self._began_s, self._write = running_time_s(), start_task(self._run(), "write to the disks of PostgreSQL")
 
@@ -47,13 +47,13 @@ class DiskCheck:
                 self._error = next((fault for fault in _FAULTS if fault in result.output), "")
 
     def stop(self) -> None:
-        """Cancel the checks, and discard their result."""
+        """Cancel the running test write, and forget any disk error that was found."""
         if self._write is not None:
             self._write.cancel()
         self._write, self._error = None, ""
 
     def fault(self) -> str:
-        """Return a description of the disk fault, or ""."""
+        """Describe the disk that hangs or rejects writes, or return "" if all disks work."""
         settings = self._server.settings
         timeout_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_folder}"
         if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + timeout_s:
@@ -64,9 +64,9 @@ class DiskCheck:
         return self._error and f"{disk} refuses to write: {self._error}"
 
     def handle_fault(self, *, has_successor: bool) -> None:
-        """Raise ResourceFailed if another replica should take over.
+        """React to a disk that hangs or rejects writes: raise ResourceFailed if a standby can take over.
 
-        Otherwise only report the fault: clients can read.
+        Without such a standby, only report the fault, because clients can still read.
         """
         if (fault := self.fault()) and has_successor:
             raise ResourceFailed(fault)

@@ -17,7 +17,7 @@ FULL_CHECKS: Final = 2
 
 
 class FullDiskPolicy:
-    """Monitors the free disk space of one replica while it is the primary."""
+    """Monitors a primary's free disk space, and triggers at most one failover when the disk is full."""
 
     def __init__(self, context: Context, directories: Directories, server: Server) -> None:
         self._context, self._directories, self._server = context, directories, server
@@ -26,22 +26,22 @@ class FullDiskPolicy:
         """What the primary has done since the disk became full."""
 
     async def check(self) -> bool:
-        """Check the disk as part of a health check. Return True if it has been full for `FULL_CHECKS` checks."""
+        """Check the free space, and return True if several consecutive checks have found the disk full."""
         if await self._is_full():
             self._full_checks += 1
         return self._full_checks >= FULL_CHECKS
 
     def handle_full(self, *, has_successor: bool) -> None:
-        """Raise ResourceFailed if another replica should take over. Otherwise report the full disk."""
+        """React to a full disk: raise ResourceFailed once if a standby can take over. Otherwise only report it."""
         if has_successor and self._step == "works":
             self._step = "has_failed"
             raise ResourceFailed(self._message)
         self._context.report_failure("embedded", self._message)
 
     async def before_start(self) -> None:
-        """Raise CannotComeOnlineHere on the first start after the failure, so that the group fails over.
+        """Refuse the first restart after a full-disk failure (CannotComeOnlineHere), to force a failover.
 
-        Any later start means that no other node has taken the group.
+        Later starts are allowed, because they mean that no other node has taken the group.
         """
         if self._step == "has_failed" and await self._is_full():
             self._step = "has_refused"
@@ -49,11 +49,11 @@ class FullDiskPolicy:
         self.stop_withholding()
 
     async def withholds_position(self) -> bool:
-        """Return True if the replica must withhold its position, so that the cluster does not choose it again."""
+        """Return True if this replica failed with a full disk, and hides its WAL position to avoid promotion."""
         return self._step in {"has_failed", "has_refused"} and await self._is_full()
 
     def stop_withholding(self) -> None:
-        """Let the replica report its position again, because the cluster has chosen a primary."""
+        """Let a replica with a full disk report its WAL position again, once the next primary has been chosen."""
         if self._step != "works":
             self._step = "stays"
 

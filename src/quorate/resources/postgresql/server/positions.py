@@ -108,7 +108,7 @@ class ControlData(LocalValue, kw_only=True):
 
     @property
     def position(self) -> ReplicaPosition | None:
-        """Return the position, or None if it can only be determined by starting the server."""
+        """Return the WAL position of a cleanly stopped primary. Otherwise None: only a started server knows it."""
         return ReplicaPosition(self.system_id, (self.generation, self.end)) if self.is_clean_primary else None
 
 
@@ -149,12 +149,12 @@ def _end_of_last_record(begin: int, segment_bytes: int) -> int:
 
 
 def record_end(lsn: int) -> int:
-    """Return the end of the last record before `lsn`, or slightly less. Each WAL page starts with a header."""
+    """Round an LSN down to the start of its WAL page if it may point at the page header instead of a record end."""
     return lsn - lsn % _PAGE_BYTES if lsn % _PAGE_BYTES <= _SEGMENT_HEADER_BYTES else lsn
 
 
 class PrimaryState(LocalValue, kw_only=True):
-    """What a standby needs to know about a primary before following it."""
+    """A primary's system identifier, timeline history and available WAL, which decide if a standby can follow."""
 
     system_id: str
     generation: int

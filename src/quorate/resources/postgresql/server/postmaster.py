@@ -43,8 +43,8 @@ KILL_TIMEOUT_S: Final = 10.0
 MIN_SLOT_SYNC_VERSION: Final = "17"
 
 STANDBY_MARKER: Final = "quorate.standby"
-"""A marker file in a standby's data directory. The type removes it before a promotion, while PostgreSQL removes only
-`standby.signal`. So the marker on its own means that the data have changes that no primary of the cluster made."""
+"""A marker file in a standby's data directory. The resource removes it before a promotion, while PostgreSQL removes
+only `standby.signal`. So the marker alone means that the database has changes that no primary of the cluster made."""
 DEFAULT_SOCKET_DIRECTORY: Final = "/run/postgresql"
 """The directory in which psql and other clients look for the socket, on Debian and on RHEL."""
 LOCK_VERSION: Final = read_script(__file__, "lock-version")
@@ -83,7 +83,7 @@ OOM_SCORE_ADJ: Final = -900
 """Protects the postmaster from the OOM killer, as the distributions' units do. Its children reset it to 0."""
 
 REPLICATION_CONNECTION: Final = "replication=database"
-"""The kind of connection on which a standby can report its timeline."""
+"""The conninfo parameter for a replication connection, the only kind on which a standby reports its timeline."""
 SSL_REQUEST: Final = struct.pack("!ii", 8, 80_877_103)
 """The SSLRequest message. A new backend responds to it before it reads anything from disk."""
 _LAST_MESSAGE: Final = re.compile(r"\b(FATAL|PANIC): +(?!the database system is )")
@@ -104,9 +104,10 @@ class Server:
         programs: Callable[[], Path],
         version: Callable[[], str],
     ) -> None:
-        """`directory` holds the configuration files and the socket directory.
+        """Create the handle without starting PostgreSQL.
 
-        `programs` returns the bindir for the data, and `version` their major version.
+        `directory` holds the configuration files and the socket directory. `programs` returns the bindir, and `version`
+        the major version of the data directory.
         """
         self._programs, self._version = programs, version
         self.settings = settings
@@ -180,18 +181,18 @@ class Server:
             self._context.log(result.text)
 
     async def require_unused(self, settings: Settings, directory: str = "") -> None:
-        """Raise CannotComeOnlineHere if any server uses the data directory, or `directory`.
+        """Raise CannotComeOnlineHere if a PostgreSQL process uses `directory` (default: the data directory).
 
-        This one must be stopped.
+        Call this only while this resource's server is stopped.
         """
         await self._require_killed()
         await require_no_server(ServerKey("postgresql", directory or settings.data_folder, settings.user))
 
     async def remove_stale_lock(self) -> None:
-        """Remove the stale lock file of a crashed server. Raise CannotComeOnlineHere if a server is running.
+        """Remove the stale `postmaster.pid` of a crashed server. Raise CannotComeOnlineHere if a server runs.
 
-        A server changes into its directory before it writes the file. So a search after reading the file finds its
-        owner.
+        A server changes into its data directory before it writes that file. So a process search after reading the file
+        cannot miss the server that wrote it.
         """
         directory = self.settings.data_folder
         lock = await self.run(*shell_command(LOCK_VERSION, directory))
@@ -200,9 +201,9 @@ class Server:
             await self.run(*shell_command(REMOVE_OLD_LOCK, directory, lock.output.strip()))
 
     async def listening_fault(self) -> str:
-        """Report an address on which the server does not listen, or return "".
+        """Describe a configured address on which the server does not listen, or return "" if it listens on all.
 
-        PostgreSQL starts if it can bind any one.
+        This check is needed because PostgreSQL starts as long as it can bind one address.
         """
         fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
         return fault and f"PostgreSQL {fault}"
@@ -227,7 +228,7 @@ class Server:
         return configured | raised, raised
 
     async def needs_higher_limits(self) -> bool:
-        """Return True if a standby has paused because its WAL needs higher limits. The next start uses them."""
+        """Return True if replay has paused until a restart raises a limit such as `max_connections`."""
         try:
             if not await self.query(IS_PAUSED):
                 return False
@@ -263,10 +264,9 @@ class Server:
         return result.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
-        """Execute statements, and return all their rows. Raise QueryFailed.
+        """Execute SQL statements on a persistent local connection, and return all rows. Raise QueryFailed.
 
-        The connection stays open until the server exits. There is one for each `kind`, such as
-        `REPLICATION_CONNECTION`.
+        `kind` holds extra conninfo parameters, such as `REPLICATION_CONNECTION`. Each value has a separate connection.
         """
         rows = list[Row]()
         try:
@@ -287,7 +287,7 @@ class Server:
         return f"{self._directory}/{SOCKET_DIRECTORY}/.s.PGSQL.{self.settings.port}"
 
     async def session(self, kind: str = "") -> Session:
-        """Return the persistent connection of this kind. Raise QueryFailed."""
+        """Return the persistent local connection with the extra conninfo parameters `kind`. Raise QueryFailed."""
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
             source = f"{local_conninfo(self.settings, str(self._directory))} {kind}"
@@ -311,7 +311,7 @@ class Server:
         return session
 
     def disconnect(self, *kinds: str) -> None:
-        """Close the persistent connections of these kinds."""
+        """Close the persistent local connections that were opened with these extra conninfo parameters."""
         for kind in kinds:
             if (session := self._sessions.pop(kind, None)) is not None:
                 session.close()
@@ -393,7 +393,6 @@ class Server:
         await self._wait_for_killed()
 
     async def _wait_for_killed(self) -> bool:
-        """Wait for all killed processes to exit. Return False on timeout."""
         if self._killed is not None and not self._killed.done():
             await asyncio.wait({self._killed}, timeout=max(0.0, self._killed_s + KILL_TIMEOUT_S - running_time_s()))
         return self._killed is None or self._killed.done()
@@ -446,7 +445,6 @@ async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool
 
 
 def _parse_fatal(messages: str) -> str:
-    """Return the fatal message with which the server exited, including its details, or "" if there is none."""
     lines = messages.splitlines()
     ends = [number for number, line in enumerate(lines) if _LAST_MESSAGE.search(line)]
     if not ends:

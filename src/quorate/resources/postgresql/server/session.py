@@ -28,7 +28,7 @@ class QueryFailed(Exception):
 
 
 class QueryRefused(QueryFailed):
-    """Raised if the server is running but rejected the login or query, or failed verification. A retry rarely helps."""
+    """Raised if a running server rejects the login or query, or cannot be authenticated. Retries rarely help."""
 
 
 class Session:
@@ -116,7 +116,6 @@ class Session:
         return self._connection.get_result()
 
     async def _wait(self, *, to_write: bool = False) -> None:
-        """Wait until the socket is readable, or, with `to_write`, writable."""
         loop, ready, socket = asyncio.get_running_loop(), asyncio.Event(), self._connection.socket
         add, remove = (loop.add_writer, loop.remove_writer) if to_write else (loop.add_reader, loop.remove_reader)
         add(socket, ready.set)

@@ -18,7 +18,7 @@ SYNC_WAIT_WARNING: Final = "canceling wait for synchronous replication"
 NO_TRANSACTION_TIMEOUT: Final = (
     "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'"
 )
-"""Versions before 17 reject a connection that sets this, so it is not among the session settings."""
+"""Disables `transaction_timeout`. As a connection option, it would make logins fail before version 17."""
 
 RELOAD: Final = "SELECT pg_reload_conf()"
 LOADED_SETTINGS: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in REPLICATION_PARAMETERS)
@@ -30,14 +30,12 @@ has it too, and passes it on to all later sessions."""
 
 IS_PRIMARY: Final = "SELECT WHERE NOT pg_is_in_recovery()"
 PENDING_RESTART: Final = "SELECT name FROM pg_settings WHERE pending_restart"
-"""The query for the changed settings that need a restart."""
 TABLESPACES: Final = "SELECT place FROM pg_tablespace, pg_tablespace_location(oid) AS place WHERE place LIKE '/%'"
 BASE_BACKUP_PROGRESS: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
 JOIN pg_stat_activity USING (pid) WHERE client_addr = inet_client_addr() AND backup_total > 0"""
 """The query for the bytes of a base backup that the primary has sent to the calling node, and the expected total."""
 
 IS_PAUSED: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END"
-"""Returns a row if WAL replay is paused on a standby."""
 
 
 def promote(generation: int) -> str:
@@ -89,9 +87,9 @@ END $$"""
 
 
 def prepare_role(generation: int) -> str:
-    """Return the statement that creates the replication role, with the privileges to copy data and read WAL state.
+    """Return the SQL that creates the replication role, with the privileges to copy data and read WAL state.
 
-    It must not wait for the standbys.
+    Run it with `synchronous_commit = local`, because no standby can connect before the role exists.
     """
     return f"""DO $$ BEGIN
 IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}') THEN
@@ -143,7 +141,8 @@ AND coalesce(issuer_dn, '') NOT IN ({names})"""  # noqa: S608 - the names are qu
 TERMINATE_IMPOSTORS: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
 coalesce(greatest(flush_lsn, replay_lsn) - '0/0', 0), pg_terminate_backend(pid, 1000)
 FROM pg_stat_replication WHERE sync_priority > 0 AND usename IS DISTINCT FROM '{REPLICATION_ROLE}'"""  # noqa: S608 - our own words
-"""Terminates other users' sessions that count as synchronous standbys. Returns each user, address and confirmed LSN.
+"""Terminates sessions of other users that pose as synchronous standbys, and returns each user, address and confirmed
+LSN.
 
 Any user with the REPLICATION privilege can take a standby's name, and `pg_hba.conf` cannot tell it from a client."""
 
@@ -181,16 +180,16 @@ WHILE EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) LOO
 END $$"""
 """Waits until no WAL sender treats its standby as synchronous.
 
-Each WAL sender reloads the configuration in its own time, and until then would acknowledge under the previous
+WAL senders reload the configuration asynchronously, and until then would acknowledge commits under the previous
 setting."""
 
 FLUSH_LSN: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
 def wait_for_standbys(members: tuple[str, ...], num_sync: int, lsn: int) -> tuple[str, str]:
-    """Return statements that wait up to one second until `num_sync` of these standbys have flushed up to `lsn`.
+    """Return SQL that waits up to one second until `num_sync` of the standbys `members` have flushed `lsn`.
 
-    The result is the number of standbys that have.
+    The second statement returns how many of them have.
     """
     names = _names(members)
     count = f"""SELECT count(DISTINCT application_name) FROM pg_stat_replication
@@ -206,7 +205,7 @@ END LOOP; END $$""",
 
 
 def connected_standbys(members: tuple[str, ...]) -> str:
-    """Return the query for those of these standbys that are connected, even if they lag."""
+    """Return the query that lists which of the standbys `members` are connected, whether or not they lag."""
     return f"""SELECT DISTINCT application_name FROM pg_stat_replication
 WHERE usename = '{REPLICATION_ROLE}' AND application_name IN ({_names(members)})"""  # noqa: S608 - the names are quoted
 
@@ -250,7 +249,6 @@ FROM pg_stat_replication RIGHT JOIN (SELECT) AS always ON usename = '{REPLICATIO
 
 SYNC_STANDBYS: Final = f"""SELECT FROM pg_stat_replication
 WHERE usename = '{REPLICATION_ROLE}' AND state = 'streaming' AND sync_priority > 0"""
-"""Returns a row for each synchronous standby that is streaming."""
 
 _OWN: Final = ", ".join(f"'{name}'" for name in sorted(MANAGED_SETTINGS))
 OVERRIDES: Final = f"""SELECT DISTINCT lower(name) FROM pg_file_settings

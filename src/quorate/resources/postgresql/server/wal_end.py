@@ -21,7 +21,6 @@ from quorate.resources.postgresql.server.statements import RELEASE_REPLAY, newes
 from quorate.sdk.replicated_type import ReplicaPosition
 
 TIMEOUT_S: Final = 1.0
-"""The timeout for determining the end of the WAL."""
 INTERVAL_S: Final = 0.01
 
 
@@ -59,10 +58,10 @@ class WalInspector:
         return None
 
     async def end_of_standby(self, *, follows: bool) -> WalStatus | None:
-        """Return a standby's state once it has replayed all WAL on its disk, or None on timeout.
+        """Wait until a standby's replay position is reliable, and return its WAL status, or None on timeout.
 
-        If it follows a primary, it may have more. Otherwise a failover may be waiting, so conflicting read queries are
-        terminated.
+        If it streams from a primary (`follows`), replay may lag. Otherwise wait until all WAL on its disk is replayed,
+        and terminate read queries that block replay, because a failover may be waiting.
         """
         deadline_s = asyncio.get_running_loop().time() + TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
