@@ -188,7 +188,7 @@ async def test_huge_output_of_a_command_is_not_kept(tmp_path: Path) -> None:
 async def test_mail_server_that_never_finishes_its_answer_is_left(
     greeting: Iterable[bytes], timeout_s: float, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(alerts, "TIMEOUT_S", timeout_s)
+    monkeypatch.setattr(alerts, "DELIVERY_TIMEOUT_S", timeout_s)
     with UnfriendlyServer(lambda: greeting, speaks_first=True) as server:
         receiver = AlertReceiver(name="ops", way="mail", target="ops@example.org", server=server.address)
         assert words in await RealAlertSender().send(receiver, {}, MESSAGE)

@@ -13,13 +13,13 @@ from quorate.certificates import parse_certificate
 
 def signed_for(*places: str, common_name: str = "node1") -> bytes:
     request = pki.create_csr(pki.generate_key(), common_name)
-    certificate = pki.sign_node(pki.create_ca("authority"), request, common_name, places)
+    certificate = pki.issue_node_certificate(pki.create_ca("authority"), request, common_name, places)
     return ssl.PEM_cert_to_DER_cert(certificate.decode())
 
 
 def test_public_key_and_expiry_are_those_that_were_signed() -> None:
     request = pki.create_csr(pki.generate_key(), "anna")
-    certificate = pki.sign_user(pki.create_ca("authority"), request, "anna", 2_000_000_000)
+    certificate = pki.issue_user_certificate(pki.create_ca("authority"), request, "anna", 2_000_000_000)
     read = parse_certificate(ssl.PEM_cert_to_DER_cert(certificate.decode()))
     assert read.key_hash == pki.csr_key_hash(request)
     assert read.period[1] == "2033-05-18T03:33:20Z"

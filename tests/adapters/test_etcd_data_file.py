@@ -10,7 +10,7 @@ from in_memory.data_files import write_data_file
 from servers.etcd_members import EtcdMembers, running_members
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.data_file import UnreadableData, copy_for_new_cluster, read_applied_index
+from quorate.adapters.etcd.data_file import UnreadableDataFile, copy_for_new_cluster, read_applied_index
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.base import replace
 from quorate.model.records import Put
@@ -66,6 +66,6 @@ def test_damage_of_any_byte_raises_no_other_error(tmp_path: Path) -> None:
             file.write(content[:at] + b"\x02" + content[at + 1 :])
             try:
                 read_applied_index(tmp_path)
-            except UnreadableData:
+            except UnreadableDataFile:
                 refused += 1
     assert refused

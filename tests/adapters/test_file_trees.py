@@ -14,8 +14,8 @@ import pytest
 from user_folders import Directories
 
 from quorate.adapters import file_trees
-from quorate.adapters.encryption import decrypt, derive_key, keyed_digest, seal
-from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
+from quorate.adapters.encryption import decrypt, derive_checkpoint_key, keyed_digest, seal
+from quorate.adapters.file_trees import TreeModifiedError, TreeTooLarge, read_tree, tree_metadata, write_tree
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.base import CorruptData, replace
 from quorate.ports.secret_keys import CannotDecrypt
@@ -106,7 +106,7 @@ def test_directory_with_too_many_or_too_long_names_is_refused(tmp_path: Path, mo
 
 
 def test_directories_nested_too_deeply_are_neither_read_nor_removed(tmp_path: Path) -> None:
-    deep = tmp_path.joinpath("tree", *["x"] * (file_trees.MAX_DEPTH + 2))
+    deep = tmp_path.joinpath("tree", *["x"] * (file_trees.MAX_TREE_DEPTH + 2))
     deep.mkdir(parents=True)
     for work in (tree_metadata, lambda root: write_tree(root, FileTree(entries=(ROOT,)))):
         with pytest.raises(TreeTooLarge):
@@ -173,9 +173,9 @@ def test_user_who_swaps_a_directory_for_a_symlink_cannot_read_or_change_files_of
         swapping.stdout.readline()
         try:
             for _ in range(ROUNDS):
-                with contextlib.suppress(OSError, TreeChanging):
+                with contextlib.suppress(OSError, TreeModifiedError):
                     write_tree(tree, saved)
-                with contextlib.suppress(OSError, TreeChanging):
+                with contextlib.suppress(OSError, TreeModifiedError):
                     assert "secret" not in str(read_tree(tree, MIB))
         finally:
             swapping.kill()
@@ -194,7 +194,7 @@ def test_tree_that_is_too_large_or_has_too_many_files_is_neither_saved_nor_resto
 
 
 def test_sealed_data_opens_only_with_its_own_key_and_purpose() -> None:
-    key, other = derive_key(b"a" * 32), derive_key(b"b" * 32)
+    key, other = derive_checkpoint_key(b"a" * 32), derive_checkpoint_key(b"b" * 32)
     sealed = seal(key, b"hush", "r/c")
     assert b"hush" not in sealed
     assert decrypt(key, sealed, "r/c") == b"hush"

@@ -11,9 +11,9 @@ import pytest
 
 from quorate.adapters.pki import create_ca
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
-from quorate.adapters.quorum_storage.witness_credentials import Credentials, read_credentials
-from quorate.adapters.quorum_storage.witness_objects import ObjectWitness
-from quorate.adapters.quorum_storage.witness_share import ShareWitness
+from quorate.adapters.quorum_storage.witness_credentials import ObjectStoreCredentials, read_credentials
+from quorate.adapters.quorum_storage.witness_objects import ObjectStoreWitness
+from quorate.adapters.quorum_storage.witness_share import FileShareWitness
 from quorate.model.problems import Problem, Refused
 
 BOTH_KINDS = """
@@ -50,24 +50,24 @@ def codes(path: Path) -> list[str]:
 
 
 def test_each_kind_of_light_witness_reads_its_own_credentials(path: Path) -> None:
-    assert read_credentials(path, "s3") == Credentials(access_key_id="id", secret_access_key="secret")
-    assert read_credentials(path, "azure") == Credentials(account_key="a2V5")
+    assert read_credentials(path, "s3") == ObjectStoreCredentials(access_key_id="id", secret_access_key="secret")
+    assert read_credentials(path, "azure") == ObjectStoreCredentials(account_key="a2V5")
 
 
 @pytest.mark.parametrize("content", ["", "[s3]\n", "# the machine has a role of its own\n"])
 def test_credentials_are_empty_if_the_file_names_none(path: Path, content: str) -> None:
-    assert read_credentials(write(path, content), "s3") == Credentials()
+    assert read_credentials(write(path, content), "s3") == ObjectStoreCredentials()
 
 
 def test_credentials_include_the_certificates_of_the_named_ca_file(path: Path) -> None:
     authority = path.with_name("authority.pem")
     authority.write_bytes(certificate := create_ca("a store").certificate)
     write(path, f'[s3]\nca_file = "{authority}"')
-    assert read_credentials(path, "s3") == Credentials(ca=certificate)
+    assert read_credentials(path, "s3") == ObjectStoreCredentials(ca=certificate)
 
 
 def test_secret_key_is_not_shown_in_the_text_form_of_credentials() -> None:
-    assert "hunter2" not in repr(Credentials(secret_access_key="hunter2"))
+    assert "hunter2" not in repr(ObjectStoreCredentials(secret_access_key="hunter2"))
 
 
 def test_missing_credentials_file_is_reported(tmp_path: Path) -> None:
@@ -157,11 +157,11 @@ def test_credentials_file_that_is_not_utf_8_is_reported(path: Path) -> None:
 
 def test_light_witness_opens_for_share_s3_and_azure(path: Path, tmp_path: Path) -> None:
     nowhere = tmp_path / "nowhere.toml"
-    assert isinstance(open_light_witness("share", "/mnt", "c-1", credentials=nowhere, timeout_s=1.0), ShareWitness)
+    assert isinstance(open_light_witness("share", "/mnt", "c-1", credentials=nowhere, timeout_s=1.0), FileShareWitness)
     address = "s3://witnesses?region=eu-central-1"
-    assert isinstance(open_light_witness("s3", address, "c-1", credentials=path, timeout_s=1.0), ObjectWitness)
+    assert isinstance(open_light_witness("s3", address, "c-1", credentials=path, timeout_s=1.0), ObjectStoreWitness)
     address = "azure://witnesses?account=contoso"
-    assert isinstance(open_light_witness("azure", address, "c-1", credentials=path, timeout_s=1.0), ObjectWitness)
+    assert isinstance(open_light_witness("azure", address, "c-1", credentials=path, timeout_s=1.0), ObjectStoreWitness)
 
 
 def test_errors_of_address_and_credentials_are_reported_together(tmp_path: Path) -> None:

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.scsi.disks import NotReservable, multipath_paths
-from quorate.adapters.scsi.multipathd import Multipathd
+from quorate.adapters.scsi.disks import DiskNotReservable, multipath_paths
+from quorate.adapters.scsi.multipathd import MultipathdClient
 
 TIMEOUT_S = 60.0
 
@@ -41,7 +41,7 @@ def test_multipath_disk_has_the_devices_below_it_as_paths(tmp_path: Path) -> Non
     ],
 )
 def test_part_of_a_disk_and_one_of_its_paths_are_refused(tmp_path: Path, files: dict[str, str], reason: str) -> None:
-    with pytest.raises(NotReservable, match=reason):
+    with pytest.raises(DiskNotReservable, match=reason):
         multipath_paths("disk", described(tmp_path, files))
 
 
@@ -57,7 +57,7 @@ def answer(server: socket.socket, *answers: bytes) -> list[bytes]:
 @pytest.mark.root
 def test_only_a_path_that_quorate_has_disabled_is_enabled_also_by_a_later_process(tmp_path: Path) -> None:
     address = f"\0quorate-test-multipathd-{os.getpid()}"
-    first, later = (Multipathd(TIMEOUT_S, address, tmp_path / "notes") for _ in range(2))
+    first, later = (MultipathdClient(TIMEOUT_S, address, tmp_path / "notes") for _ in range(2))
     with socket.socket(socket.AF_UNIX) as server, ThreadPoolExecutor(1) as pool:
         server.settimeout(TIMEOUT_S)
         server.bind(address)

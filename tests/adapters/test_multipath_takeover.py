@@ -14,7 +14,7 @@ import pytest
 from fakes.scsi_memory import MemoryTarget
 from servers.iscsi_target import OpenDisk
 
-from quorate.adapters.scsi.commands import Conflict
+from quorate.adapters.scsi.commands import ReservationConflict
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.runtime.overriding import override
 
@@ -44,11 +44,11 @@ class Scenario:
 
     def renew(self, key: int = 0) -> None:
         key = key or PREVIOUS + self.beat
-        with contextlib.suppress(Conflict):
+        with contextlib.suppress(ReservationConflict):
             self.kind(self.previous).renew(key, key + self.beat)
 
     def take(self) -> None:
-        with contextlib.suppress(Conflict):
+        with contextlib.suppress(ReservationConflict):
             self.kind(self.new).take(NEW, self.seen)
             self.is_taken = True
 
@@ -100,7 +100,7 @@ def test_previous_owner_never_writes_after_a_takeover_and_the_new_owner_does() -
 
 class LeavesOtherKeys(SharedDisk):
     @override
-    def _shut_others_out(self, key: int) -> bool:
+    def _preempt_other_keys(self, key: int) -> bool:
         return self.reservation().key == key
 
 
@@ -135,7 +135,7 @@ def test_path_gets_no_key_and_the_owner_keeps_the_disk_if_multipathd_does_not_an
     disk.paths[1].is_plugged, disk.paths[1].disable = False, fail  # type: ignore[method-assign]
     SharedDisk(disk).take(PREVIOUS, 0)
     disk.paths[1].is_plugged = True
-    assert (SharedDisk(disk).keep(PREVIOUS), SharedDisk(disk).keys()) == (True, (PREVIOUS,))
+    assert (SharedDisk(disk).verify_reservation(PREVIOUS), SharedDisk(disk).keys()) == (True, (PREVIOUS,))
 
 
 def test_disk_without_a_working_path_is_an_error_and_no_lost_reservation() -> None:
@@ -144,7 +144,7 @@ def test_disk_without_a_working_path_is_an_error_and_no_lost_reservation() -> No
     SharedDisk(disk).take(PREVIOUS, 0)
     plug(disk, (False, False))
     with pytest.raises(OSError, match="pulled"):
-        SharedDisk(disk).keep(PREVIOUS)
+        SharedDisk(disk).verify_reservation(PREVIOUS)
     assert disk.writes() == {True}, "the paths stay enabled, so that waiting writes go on when a cable is back"
 
 
@@ -155,6 +155,6 @@ def test_last_path_with_a_key_stays_enabled_if_it_fails() -> None:
     plug(disk, (True, False))
     SharedDisk(disk).take(PREVIOUS, 0)
     plug(disk, (False, True))
-    with pytest.raises(Conflict):
+    with pytest.raises(ReservationConflict):
         SharedDisk(disk).renew(PREVIOUS, PREVIOUS + 1)
     assert disk.writes() == {True}

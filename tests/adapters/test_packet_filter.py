@@ -21,8 +21,8 @@ from quorate.adapters.kernel.interfaces import (
     NetworkChangeSocket,
     RouteSocket,
 )
-from quorate.adapters.kernel.neighbours import Neighbours
-from quorate.adapters.kernel.packet_filter import AddressGuard, GuardMissing, Isolation
+from quorate.adapters.kernel.neighbours import AddressProber
+from quorate.adapters.kernel.packet_filter import AddressGuard, AddressGuardMissing, IsolationFilter
 
 PORT = 7777
 TIMEOUT_S = 60.0
@@ -171,7 +171,7 @@ def test_reinstalled_guard_keeps_its_addresses_and_a_removed_guard_is_reported(
     owner, _ = cable
     guard = owner.inside(AddressGuard)
     try:
-        with pytest.raises(GuardMissing):
+        with pytest.raises(AddressGuardMissing):
             guard.renew(100)
         guard.install()
         for address in ("192.0.2.9", "192.0.2.8", "192.0.2.9"):
@@ -188,7 +188,7 @@ def test_reinstalled_guard_keeps_its_addresses_and_a_removed_guard_is_reported(
         guard.remove()
         guard.remove()
         for call in (guard.list_protected, guard.revoke, lambda: guard.renew(10), lambda: guard.protect("192.0.2.9")):
-            with pytest.raises(GuardMissing):
+            with pytest.raises(AddressGuardMissing):
                 call()
     finally:
         guard.close()
@@ -197,7 +197,7 @@ def test_reinstalled_guard_keeps_its_addresses_and_a_removed_guard_is_reported(
 @pytest.mark.root
 def test_isolation_blocks_only_the_given_addresses_and_the_kernel_ends_it(cable: tuple[Namespace, Namespace]) -> None:
     owner, client = cable
-    isolation = owner.inside(lambda: Isolation("quorate_drill"))
+    isolation = owner.inside(lambda: IsolationFilter("quorate_drill"))
     echo, asking = Echo(owner, owner.own), client_socket(client, owner.own)
     try:
         isolation.block(["192.0.2.200", "fd00:77::200"], 60_000)
@@ -212,7 +212,7 @@ def test_isolation_blocks_only_the_given_addresses_and_the_kernel_ends_it(cable:
         while not answers(asking) and time.monotonic() < until:
             pass
         assert answers(asking, TIMEOUT_S)
-        with closing(owner.inside(lambda: Isolation("quorate_drill"))) as later:
+        with closing(owner.inside(lambda: IsolationFilter("quorate_drill"))) as later:
             later.remove()
         listing = ["ip", "netns", "exec", owner.name, "nft", "list", "ruleset"]
         assert not subprocess.run(listing, check=True, capture_output=True).stdout
@@ -327,7 +327,7 @@ def test_neighbours_learn_the_new_hardware_address_from_an_ipv6_announcement(
     turns = iter([True, False])
 
     async def announce() -> None:
-        with closing(Neighbours()) as neighbours:
+        with closing(AddressProber()) as neighbours:
             await neighbours.announce("link0", ADDRESS_6, lambda: next(turns))
 
     owner.inside(lambda: asyncio.run(announce()))

@@ -18,7 +18,7 @@ import pytest
 from user_folders import USER, Directories
 
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
-from quorate.adapters.process.output import MAX_LINES, PERIOD_S, OutputWriter
+from quorate.adapters.process.output import MAX_LINES_PER_PERIOD, RATE_LIMIT_PERIOD_S, OutputWriter
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseWriter
@@ -318,13 +318,13 @@ def test_output_above_the_rate_limit_is_dropped_and_counted() -> None:
     for _ in range(20):
         output.write(b"x" * 10_000)
     assert len(os.read(reading, 1 << 20)) < 200_000, "nobody read, and nothing waited"
-    now = PERIOD_S
+    now = RATE_LIMIT_PERIOD_S
     output.write(b"y\n" * 10_000)
     said, _, rest = os.read(reading, 1 << 20).partition(b"]\n")
     assert b"bytes of output were lost" in said
-    assert rest == b"y\n" * MAX_LINES
+    assert rest == b"y\n" * MAX_LINES_PER_PERIOD
     output.close()
-    assert f"[{2 * (10_000 - MAX_LINES)} bytes of output were lost".encode() in os.read(reading, 1 << 20)
+    assert f"[{2 * (10_000 - MAX_LINES_PER_PERIOD)} bytes of output were lost".encode() in os.read(reading, 1 << 20)
     os.close(reading)
 
 

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorate.adapters.process.cpu_wait import CpuWait
-from quorate.adapters.process.proc import state_of
+from quorate.adapters.process.cpu_wait import CpuWaitMeter
+from quorate.adapters.process.proc import process_state
 
 HOUR_S = 3600.0
 TIMEOUT_S = 60.0
@@ -44,7 +44,7 @@ def running(*argv: str) -> Iterator[int]:
 
 def waited_s(pid: int) -> float:
     """Return the waiting time that is added if an hour passes between two measurements."""
-    wait = CpuWait(pid)
+    wait = CpuWaitMeter(pid)
     before_s = wait.total_s(0.0)
     return wait.total_s(HOUR_S) - before_s
 
@@ -57,21 +57,21 @@ def test_process_that_gets_no_cpu_is_measured_while_it_still_waits() -> None:
 
 def test_waits_that_have_ended_are_counted() -> None:
     with running(*BUSY), running(*BUSY) as one:
-        wait = CpuWait(one)
+        wait = CpuWaitMeter(one)
         first_s = wait.total_s(0.0)
         until(lambda: wait.total_s(0.0) > first_s + 0.02)
 
 
 def test_sleeping_process_does_not_wait_for_a_cpu() -> None:
     with running(*BUSY), running(*SLEEPS) as sleeper:
-        until(lambda: state_of(sleeper) == "S" and waited_s(sleeper) == 0.0)
+        until(lambda: process_state(sleeper) == "S" and waited_s(sleeper) == 0.0)
         assert waited_s(sleeper) == 0.0
 
 
 def test_stopped_process_does_not_wait_for_a_cpu() -> None:
     with running(*BUSY), running(*BUSY) as stopped:
         os.kill(stopped, signal.SIGSTOP)
-        until(lambda: state_of(stopped) == "T")
+        until(lambda: process_state(stopped) == "T")
         assert waited_s(stopped) == 0.0
 
 
@@ -86,11 +86,11 @@ def test_blocked_process_does_not_wait_for_a_cpu(tmp_path: Path) -> None:
     )
     with running(sys.executable, "-I", "-S", "-c", program, str(pipe)) as blocked:
         try:
-            until(lambda: state_of(blocked) == "D")
+            until(lambda: process_state(blocked) == "D")
             assert waited_s(blocked) == 0.0
         finally:
             opened = os.open(pipe, os.O_RDWR | os.O_NONBLOCK)  # lets both go on, also if one comes to the pipe only now
-            until(lambda: state_of(blocked) == "Z")
+            until(lambda: process_state(blocked) == "Z")
             os.close(opened)
 
 
@@ -98,8 +98,8 @@ def test_wait_of_a_second_thread_is_counted_while_the_first_one_sleeps() -> None
     """The thread that holds the interpreter's lock can be the one that waits, while the others sleep."""
     program = "import threading\nthreading.Thread(target=lambda: [None for _ in iter(int, 1)]).start()"
     with running(*BUSY), running(sys.executable, "-I", "-S", "-c", program) as one:
-        wait = CpuWait(one)
-        until(lambda: state_of(one) == "S")  # the first thread waits until the second one ends
+        wait = CpuWaitMeter(one)
+        until(lambda: process_state(one) == "S")  # the first thread waits until the second one ends
         first_s = wait.total_s(0.0)
         until(lambda: wait.total_s(0.0) > first_s + 0.02)
 
@@ -116,7 +116,7 @@ def test_waiting_time_of_an_ended_thread_still_counts() -> None:
         "signal.pause()"
     )
     with running(*BUSY), running(sys.executable, "-I", "-S", "-c", program) as one:
-        tasks, wait = Path(f"/proc/{one}/task"), CpuWait(one)
+        tasks, wait = Path(f"/proc/{one}/task"), CpuWaitMeter(one)
         until(lambda: len(list(tasks.iterdir())) == 2)
         first_s = wait.total_s(0.0)
         until(lambda: wait.total_s(0.0) > first_s + 0.1)
@@ -129,4 +129,4 @@ def test_waiting_time_of_an_ended_thread_still_counts() -> None:
 def test_ended_process_has_no_waiting_time() -> None:
     with running(*SLEEPS) as pid:
         pass
-    assert CpuWait(pid).total_s(1.0) == 0.0
+    assert CpuWaitMeter(pid).total_s(1.0) == 0.0

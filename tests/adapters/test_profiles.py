@@ -7,7 +7,7 @@ import contextlib
 import pytest
 from user_folders import Directories
 
-from quorate.adapters.contexts import ClientContext, new_directory, write_context, write_files
+from quorate.adapters.contexts import ClientContext, create_context_directory, write_context, write_context_files
 from quorate.model.problems import Refused
 
 pytestmark = pytest.mark.root
@@ -16,11 +16,11 @@ PROFILE = ClientContext(cluster="alpha", endpoints=(), certificate="c", key="pri
 
 def test_key_is_written_into_the_new_directory_even_if_a_user_replaces_that_directory(directories: Directories) -> None:
     place, moved = directories.users / "alpha-ann", directories.users / "moved"
-    with new_directory(place) as opened:
+    with create_context_directory(place) as opened:
         place.rename(moved)
         place.mkdir()
         directories.give(place)
-        write_files(opened, PROFILE)
+        write_context_files(opened, PROFILE)
     assert list(place.iterdir()) == []
     assert (moved / "client.key").read_text() == "private"
 
@@ -35,14 +35,14 @@ def test_key_is_not_written_into_a_file_that_a_user_has_prepared(directories: Di
 
 
 def test_new_directory_is_removed_if_no_certificate_comes(directories: Directories) -> None:
-    with contextlib.suppress(Refused), new_directory(directories.users / "alpha-ann") as opened:
-        write_files(opened, PROFILE)
+    with contextlib.suppress(Refused), create_context_directory(directories.users / "alpha-ann") as opened:
+        write_context_files(opened, PROFILE)
         raise Refused([])
     assert list(directories.users.iterdir()) == []
 
 
 def test_new_directory_is_not_created_through_a_symlink_of_a_user(directories: Directories) -> None:
     way = directories.link_of_user(directories.users / "way", directories.roots)
-    with pytest.raises(Refused, match="are not followed"), new_directory(way / "alpha-ann"):
+    with pytest.raises(Refused, match="are not followed"), create_context_directory(way / "alpha-ann"):
         pass
     assert list(directories.roots.iterdir()) == []

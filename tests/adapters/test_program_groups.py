@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from quorate.adapters.program_cgroups import (
+    CgroupLimits,
     CgroupV1,
     CgroupV2,
-    LimitCounts,
-    Limits,
+    LimitHitCounts,
     LimitsUnavailable,
     ProgramCgroup,
     find_controllers,
@@ -22,7 +22,7 @@ from quorate.adapters.program_cgroups import (
 
 V1 = "9:name=systemd:/\n8:pids:/\n5:cpu,cpuacct:/\n4:memory:/jobs/7\n0::/\n"
 V2 = "0::/system.slice/quorate.service/resources/hosts\n"
-BOTH = Limits(processes=20, memory_mib=64)
+BOTH = CgroupLimits(processes=20, memory_mib=64)
 
 
 def own(tmp_path: Path, text: str) -> Path:
@@ -39,7 +39,7 @@ def resources(tmp_path: Path, controllers: str) -> Path:
     return group
 
 
-def make(tmp_path: Path, text: str, limits: Limits) -> ProgramCgroup:
+def make(tmp_path: Path, text: str, limits: CgroupLimits) -> ProgramCgroup:
     names = (f"app-{number}" for number in itertools.count(1))
     return ProgramCgroup(find_controllers(tmp_path, own(tmp_path, text)), names, limits)
 
@@ -53,12 +53,12 @@ def test_cgroup_version_2_limits_processes_and_memory_in_one_group(tmp_path: Pat
         "pids.max": "20",
         "memory.max": str(64 << 20),
     }
-    assert made.limit_counts() == LimitCounts()
+    assert made.limit_counts() == LimitHitCounts()
     (group / "pids.events").write_text("max 3\n")
     (group / "memory.events").write_text("low 0\nhigh 0\nmax 9\noom 1\noom_kill 1\noom_group_kill 0\n")
-    assert made.limit_counts() == LimitCounts(refused=3, killed=1)
+    assert made.limit_counts() == LimitHitCounts(refused=3, killed=1)
     made.remove()
-    assert made.limit_counts() == LimitCounts(refused=3, killed=1), "it is remembered"
+    assert made.limit_counts() == LimitHitCounts(refused=3, killed=1), "it is remembered"
 
 
 def test_cgroup_version_1_limits_processes_and_memory_in_one_group_per_tree(tmp_path: Path) -> None:
@@ -74,7 +74,7 @@ def test_cgroup_version_1_limits_processes_and_memory_in_one_group_per_tree(tmp_
     }
     (pids / "pids.events").write_text("max 0\n")
     (memory / "memory.oom_control").write_text("oom_kill_disable 0\nunder_oom 0\noom_kill 2\n")
-    assert made.limit_counts() == LimitCounts(killed=2)
+    assert made.limit_counts() == LimitHitCounts(killed=2)
 
 
 def test_memory_limit_also_limits_swap_if_the_kernel_counts_swap(tmp_path: Path) -> None:
@@ -91,7 +91,7 @@ def test_cgroup_in_use_stays_unchanged_and_the_next_name_is_used(tmp_path: Path)
     parent = resources(tmp_path, "memory pids")
     (parent / "app-1/full").mkdir(parents=True)
     (parent / "app-2").mkdir()
-    assert make(tmp_path, V2, Limits(processes=5)).procs_files == (str(parent / "app-2/cgroup.procs"),)
+    assert make(tmp_path, V2, CgroupLimits(processes=5)).procs_files == (str(parent / "app-2/cgroup.procs"),)
 
 
 def test_limit_is_refused_with_its_cause_if_the_machine_cannot_enforce_it(tmp_path: Path) -> None:
@@ -99,9 +99,9 @@ def test_limit_is_refused_with_its_cause_if_the_machine_cannot_enforce_it(tmp_pa
     for text, limits, why in (
         (V2, BOTH, "does not have the controller memory"),
         ("0::/user.slice\n", BOTH, "is not delegated to this node"),
-        (V1, Limits(memory_mib=64), "memory/jobs/7 is not delegated to this node"),
-        (V1.replace("8:pids:/\n", ""), Limits(processes=9), "does not have the controller pids"),
-        (V1, Limits(processes=9), "cannot be created on this machine"),
+        (V1, CgroupLimits(memory_mib=64), "memory/jobs/7 is not delegated to this node"),
+        (V1.replace("8:pids:/\n", ""), CgroupLimits(processes=9), "does not have the controller pids"),
+        (V1, CgroupLimits(processes=9), "cannot be created on this machine"),
     ):
         with pytest.raises(LimitsUnavailable, match=why):
             make(tmp_path, text, limits)

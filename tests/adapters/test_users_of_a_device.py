@@ -8,7 +8,7 @@ import tempfile
 
 import pytest
 
-from quorate.adapters.hidden_holders import processes
+from quorate.adapters.hidden_holders import iter_process_dirs
 from quorate.adapters.replicated_disks import uses_device
 
 
@@ -17,5 +17,5 @@ def test_process_uses_a_device_only_with_an_open_file_also_a_deleted_one(has_fil
     with tempfile.TemporaryFile(dir="/dev/shm") as file:  # no program or library is on this device
         output = file if has_file else subprocess.DEVNULL
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=output, stderr=subprocess.DEVNULL) as child:
-            (process,) = (one for one in processes() if one.name == str(child.pid))
+            (process,) = (one for one in iter_process_dirs() if one.name == str(child.pid))
             assert uses_device(process, os.fstat(file.fileno()).st_dev) == has_file

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.kernel.watchdog import DeviceWatchdog, WatchdogRefused
+from quorate.adapters.kernel.watchdog import DeviceWatchdog, WatchdogUnusable
 
 pytestmark = pytest.mark.root
 
@@ -26,5 +26,5 @@ def test_watchdog_with_nowayout_is_refused_under_any_name(tmp_path: Path, number
     # The device is a block device, so that even faulty code cannot arm the watchdog of the test machine.
     os.mknod(tmp_path / "device", stat.S_IFBLK, number)
     (tmp_path / "link").symlink_to("device")
-    with pytest.raises(WatchdogRefused, match="nowayout"):
+    with pytest.raises(WatchdogUnusable, match="nowayout"):
         DeviceWatchdog(tmp_path / "link", sysfs=tmp_path).arm(5)

@@ -112,7 +112,7 @@ async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tm
 @pytest.mark.parametrize("profile", PROFILES)
 def test_node_that_is_near_enough_for_the_database_is_near_enough_for_all_other_requests(profile: str) -> None:
     round_trip_s = PROFILES[profile].connect_timeout_s / 2
-    assert min(CONNECT_TIMEOUT_S, peers.TIMEOUT_S) > 2 * round_trip_s
+    assert min(CONNECT_TIMEOUT_S, peers.ROUND_TRIP_TIMEOUT_S) > 2 * round_trip_s
     assert min(NODE_QUERY_TIMEOUT_S, member_age.REQUEST_TIMEOUT_S) > 4 * round_trip_s, (
         "TCP, TLS, the request, and one in reserve"
     )

@@ -13,8 +13,8 @@ from in_memory.node_in_memory import NodeInMemory
 from loop_clock import pass_time
 from servers.rest_server import ME, SITE, Rest, codes, read_events, rest_server
 
-from quorate.adapters.quorum_storage.directory import Directory
-from quorate.adapters.quorum_storage.witness_share import ShareWitness
+from quorate.adapters.quorum_storage.directory import DirectoryStorage
+from quorate.adapters.quorum_storage.witness_share import FileShareWitness
 from quorate.api import text_views
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
@@ -189,7 +189,7 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
 
 @pytest.mark.conformance("QU-08")
 async def test_storage_without_locks_cannot_become_the_quorum_resource(rest: Rest, tmp_path: Path) -> None:
-    storage = Directory(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, "nfs", "server"))
+    storage = DirectoryStorage(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, "nfs", "server"))
     rest.world.storage_complaints[str(tmp_path)] = await storage.check()
     async with rest.local() as http:
         answer = await http.patch("/v1/quorum", json={"model": "node_and_disk_majority", "directory": str(tmp_path)})
@@ -204,7 +204,7 @@ async def test_preview_checks_the_path_of_a_share_witness_and_changes_nothing(tm
     revision = rest.world.engine.engine.revision
     async with rest.local() as http:
         for path in (there, missing):
-            rest.world.storage_complaints[str(path)] = await ShareWitness(path, "c-1", timeout_s=20.0).check()
+            rest.world.storage_complaints[str(path)] = await FileShareWitness(path, "c-1", timeout_s=20.0).check()
             answer = await http.patch("/v1/quorum?preview=true", json={"model": "light_witness", "share": str(path)})
             assert ("witness_share_missing" in answer.text) is (path == missing)
     assert rest.world.engine.engine.revision == revision

@@ -104,7 +104,7 @@ async def test_machine_without_a_certificate_is_refused_by_every_route(network: 
 
 
 def write(directory: Path, certificate: bytes, key: bytes) -> Path:
-    pki.write_files(directory, {"client.pem": certificate, "client.key": key})
+    pki.write_pem_files(directory, {"client.pem": certificate, "client.key": key})
     return directory
 
 
@@ -125,15 +125,17 @@ async def test_certificate_signed_with_a_stolen_authority_key_is_refused_by_ever
     """An evicted machine keeps the keys of both authorities. The names in its certificates give no access."""
     stolen, key = network.authority(*authority), pki.generate_key()
     request = pki.create_csr(key, "node1")
-    as_node = pki.sign_node(stolen, request, "node1", ["127.0.0.1"])
+    as_node = pki.issue_node_certificate(stolen, request, "node1", ["127.0.0.1"])
     await refused_everywhere(network, network.client(write(network.root / "node", as_node, key)))
-    as_user = pki.sign_user(stolen, request, "administrator", 4_000_000_000)
+    as_user = pki.issue_user_certificate(stolen, request, "administrator", 4_000_000_000)
     await refused_everywhere(network, network.client(write(network.root / "user", as_user, key)))
 
 
 async def test_certificate_of_a_foreign_authority_ends_the_connection(network: Network) -> None:
     key = pki.generate_key()
-    certificate = pki.sign_user(pki.create_ca("test user authority"), pki.create_csr(key, "eve"), "eve", 4_000_000_000)
+    certificate = pki.issue_user_certificate(
+        pki.create_ca("test user authority"), pki.create_csr(key, "eve"), "eve", 4_000_000_000
+    )
     async with network.client(write(network.root / "eve", certificate, key)) as http:
         with pytest.raises(httpx2.TransportError):
             await http.get("/v1/me")
@@ -262,7 +264,7 @@ async def test_new_certificate_of_the_site_is_shown_at_once_also_with_another_ki
         builder = x509.CertificateBuilder(name, name, key.public_key(), 1, began, began + dt.timedelta(days=1))
         certificate = builder.sign(key, hashes.SHA256()).public_bytes(Encoding.PEM)
         private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-        pki.write_files(network.root, {"cluster.pem": certificate, "cluster.key": private})
+        pki.write_pem_files(network.root, {"cluster.pem": certificate, "cluster.key": private})
         files = network.root / "cluster.pem", network.root / "cluster.key"
         await network.server.listen_for_cluster([endpoint], *files)
         shown.append(await asyncio.to_thread(ssl.get_server_certificate, endpoint))
@@ -316,7 +318,7 @@ async def test_witness_host_renews_its_certificate_with_its_registered_key(netwo
         spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=witness.endpoint, votes=1)
         await world.put((keys.WITNESS + pki.csr_key_hash(request.encode()), witness), (keys.SPEC_QUORUM, spec))
         answer = decode((await http.post("/v1/witness-keys", json=body)).content, WitnessKeys)
-    assert pki.matches_key(answer.certificate.encode(), own)
+    assert pki.certificate_matches_key(answer.certificate.encode(), own)
     assert answer.key_progress == KeyStatus(number=1, step="done")
     assert world.view.key_statuses[QUORUM_VOTER].record == KeyStatus(number=1, step="accept"), (
         "the coordinator waits for it"

@@ -47,7 +47,9 @@ def profile(cluster: str, *endpoints: str) -> ClientContext:
 def test_expired_certificate_is_named_as_the_reason_why_no_node_answers() -> None:
     def code(valid_for_s: int) -> str:
         expires_s = int(dt.datetime.now(dt.UTC).timestamp()) + valid_for_s
-        signed = pki.sign_user(pki.create_ca("a"), pki.create_csr(pki.generate_key(), "ann"), "ann", expires_s)
+        signed = pki.issue_user_certificate(
+            pki.create_ca("a"), pki.create_csr(pki.generate_key(), "ann"), "ann", expires_s
+        )
         save_context(replace(profile("alpha", "https://10.0.0.1:7400"), certificate=signed.decode()))
         return no_connection("the connection was closed", find_endpoints()).code
 

@@ -20,10 +20,10 @@ from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, Target, running_target, write
 
 from quorate.adapters.file_systems import is_released
-from quorate.adapters.quorum_storage.block_device import BlockDevice
+from quorate.adapters.quorum_storage.block_device import BlockDeviceStorage
 from quorate.adapters.quorum_storage.disk_file_system import DiskFileSystem
-from quorate.adapters.scsi.commands import Status
-from quorate.adapters.scsi.reservations import Reservations
+from quorate.adapters.scsi.commands import ScsiStatus
+from quorate.adapters.scsi.reservations import ReservationClient
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.ports.quorum_storage import ClaimRefused, Control, Progress, StorageLost
 from quorate.runtime.overriding import override
@@ -60,7 +60,7 @@ class Node:
     def __init__(self, target: Target, device: str, timeout_s: float = TIMEOUT_S, medium: DiskFileSystem | None = None):
         self.device, self.session, self.cable = device, target.path(Path(device).name), threading.Event()
         self.cable.set()
-        self.disk = BlockDevice(self._open, medium or DiskFileSystem(Path(device)), timeout_s=timeout_s)
+        self.disk = BlockDeviceStorage(self._open, medium or DiskFileSystem(Path(device)), timeout_s=timeout_s)
 
     def _open(self) -> OpenDisk:
         self.cable.wait(TIMEOUT_S)
@@ -149,11 +149,11 @@ async def test_node_that_lost_the_disk_cannot_write_after_its_successor_gave_it_
     one, two = (Node(target, device) for device in devices)
     lost = await one.claim()
     await (await two.claim()).give_up()
-    assert write(one.session) == Status.RESERVATION_CONFLICT
+    assert write(one.session) == ScsiStatus.RESERVATION_CONFLICT
     await lost.give_up()
-    assert write(one.session) == Status.RESERVATION_CONFLICT
+    assert write(one.session) == ScsiStatus.RESERVATION_CONFLICT
     await (await one.claim()).give_up(permanently=True)
-    assert (write(two.session), Reservations(two.session).reservation().key) == (Status.GOOD, 0)
+    assert (write(two.session), ReservationClient(two.session).reservation().key) == (ScsiStatus.GOOD, 0)
 
 
 async def test_mount_ends_with_the_last_killed_process_and_no_claim_succeeds_before(
@@ -170,7 +170,7 @@ async def test_mount_ends_with_the_last_killed_process_and_no_claim_succeeds_bef
         assert await previous.stdout.readline()
         with pytest.raises(StorageLost, match="still in use"):
             await one.disk.claim("c-1", 1, unchanged_claim=None, newest=NOTHING)
-        assert Reservations(one.session).keys() == ()
+        assert ReservationClient(one.session).keys() == ()
     finally:
         previous.kill()
         await previous.communicate()
@@ -243,7 +243,7 @@ async def test_disk_without_a_file_system_is_refused_and_keeps_no_reservation(
     assert [problem.code for problem in await one.disk.check()] == ["quorum_disk_without_file_system"]
     with pytest.raises(ClaimRefused, match="no file system"):
         await one.claim()
-    assert Reservations(one.session).keys() == ()
+    assert ReservationClient(one.session).keys() == ()
 
 
 async def test_check_refuses_what_is_refused_as_a_data_disk(devices: tuple[str, str], tmp_path: Path) -> None:

@@ -15,8 +15,8 @@ from servers.etcd_pki import certificates, client_context
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import NoResponse, Refused
-from quorate.adapters.etcd.messages import Member, WatchCreate
-from quorate.adapters.etcd.program import EtcdMissing, find_binary
+from quorate.adapters.etcd.messages import Member, WatchCreateRequest
+from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Absent, Delete, Put
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
@@ -30,7 +30,7 @@ RETRY_FOR_S = 30.0
 def binary() -> None:
     try:
         find_binary(os.environ)
-    except EtcdMissing as missing:
+    except EtcdBinaryNotFound as missing:
         pytest.fail(str(missing), pytrace=False)
 
 
@@ -130,7 +130,7 @@ async def test_reads_writes_and_watches_use_another_member_when_the_own_one_hang
 
 async def test_watch_leaves_a_member_as_soon_as_its_node_is_silent(three: EtcdMembers) -> None:
     urls = three.client_urls("a")
-    create = WatchCreate(key=b"/k/", range_end=b"/k0", start_revision=1, progress_notify=True)
+    create = WatchCreateRequest(key=b"/k/", range_end=b"/k0", start_revision=1, progress_notify=True)
     async with asyncio.timeout(RETRY_FOR_S), EtcdClient(urls) as etcd_client:
         etcd_client.set_endpoints(urls, suspect=urls)  # no other member is better
         async with aclosing(etcd_client.watch(urls[0], create, idle_timeout_s=2 * RETRY_FOR_S)) as messages:

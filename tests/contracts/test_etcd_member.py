@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from quorate.adapters.etcd.program import (
-    BINARY_ENVIRONMENT,
     BUNDLED_BINARY,
-    EtcdMissing,
+    ETCD_BINARY_ENV_VAR,
+    EtcdBinaryNotFound,
     MemberSettings,
     MemberTls,
-    argv,
+    etcd_argv,
     find_binary,
 )
 from quorate.model.base import replace
@@ -28,7 +28,7 @@ SETTINGS = MemberSettings(
 
 
 def flags(settings: MemberSettings, version: str = "3.4.23") -> dict[str, str]:
-    return dict(flag.removeprefix("--").split("=", 1) for flag in argv(settings, BUNDLED_BINARY, version)[1:])
+    return dict(flag.removeprefix("--").split("=", 1) for flag in etcd_argv(settings, BUNDLED_BINARY, version)[1:])
 
 
 def test_etcd_without_experimental_flags_gets_their_new_names() -> None:
@@ -78,6 +78,6 @@ def test_configured_etcd_binary_is_preferred_and_a_missing_one_is_reported(
         (tmp_path / name).chmod(0o755)
     path = {"PATH": str(tmp_path)}
     assert find_binary(path) == tmp_path / "etcd"
-    assert find_binary({**path, BINARY_ENVIRONMENT: str(tmp_path / "other")}) == tmp_path / "other"
-    with pytest.raises(EtcdMissing, match="install etcd"):
-        find_binary({**path, BINARY_ENVIRONMENT: str(tmp_path / "none")})
+    assert find_binary({**path, ETCD_BINARY_ENV_VAR: str(tmp_path / "other")}) == tmp_path / "other"
+    with pytest.raises(EtcdBinaryNotFound, match="install etcd"):
+        find_binary({**path, ETCD_BINARY_ENV_VAR: str(tmp_path / "none")})

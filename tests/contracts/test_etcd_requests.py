@@ -36,21 +36,21 @@ from servers.http2_server import (
     result,
 )
 
-from quorate.adapters.etcd.client import LONG_PAUSE_S, EtcdClient
+from quorate.adapters.etcd.client import OUTAGE_RETRY_DELAY_S, EtcdClient
 from quorate.adapters.etcd.connections import ConnectionPool
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import (
     Event,
-    Header,
     MemberListResponse,
     PutRequest,
     RangeRequest,
     RequestOp,
-    Status,
+    ResponseHeader,
+    StatusResponse,
     StoredKey,
     TxnRequest,
-    WatchCreate,
+    WatchCreateRequest,
     WatchResponse,
 )
 from quorate.adapters.etcd.protobuf import encode
@@ -63,7 +63,7 @@ Shown = TypeVar("Shown")
 
 RETRY_FOR_S = 30.0
 PUT = TxnRequest(success=(RequestOp(request_put=PutRequest(b"/k", b"1")),))
-WATCH = WatchCreate(key=b"/k/", range_end=b"/k0", start_revision=1, progress_notify=True, fragment=True)
+WATCH = WatchCreateRequest(key=b"/k/", range_end=b"/k0", start_revision=1, progress_notify=True, fragment=True)
 
 
 @pytest.fixture(scope="module")
@@ -141,7 +141,7 @@ async def test_refusal_has_the_code_and_the_text_of_etcd() -> None:
 async def test_answer_may_be_split_into_frames_as_the_server_likes() -> None:
     def answer(stream: int) -> bytes:
         block, ok = encode_headers([("grpc-status", "0")]), encode_headers([(":status", "200")])
-        content = encode(Status(leader=stream))
+        content = encode(StatusResponse(leader=stream))
         return (
             frame(PING, 0, 0, bytes(8))
             + frame(HEADERS, END_HEADERS | PADDED | PRIORITY, stream, b"\2" + bytes(5) + ok + bytes(2))
@@ -157,7 +157,7 @@ async def test_answer_may_be_split_into_frames_as_the_server_likes() -> None:
 
 async def test_member_that_stops_gets_no_further_request_and_ends_its_watches() -> None:
     def answer(stream: int) -> bytes:
-        seen = WatchResponse(Header(revision=5), events=(Event(StoredKey(b"/k/1", b"", 5, 5)),))
+        seen = WatchResponse(ResponseHeader(revision=5), events=(Event(StoredKey(b"/k/1", b"", 5, 5)),))
         return message(stream, encode(seen)) + (b"" if watching else result(stream)) + frame(GOAWAY, 0, 0, bytes(8))
 
     watching = False
@@ -235,7 +235,7 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
 async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_caller_gave_up(
     monkeypatch: pytest.MonkeyPatch, wait_s: float, next_stream: int
 ) -> None:
-    monkeypatch.setattr("quorate.adapters.etcd.connections.LATE_RESPONSE_S", wait_s)
+    monkeypatch.setattr("quorate.adapters.etcd.connections.LATE_RESPONSE_GRACE_S", wait_s)
     streams: list[int] = []
 
     def answer(stream: int) -> bytes:
@@ -292,7 +292,7 @@ async def test_database_that_fails_for_long_is_asked_less_often_until_it_answers
     async with http2_server(answer) as url, EtcdClient([url]) as client:
         for answers_in_between in (True, False, False):
             assert await attempts_in(10.0) > 400, "no takeover must wait"
-            assert 20 < await attempts_in(10.0) < 2 * 10.0 / LONG_PAUSE_S
+            assert 20 < await attempts_in(10.0) < 2 * 10.0 / OUTAGE_RETRY_DELAY_S
             works = answers_in_between
             await (attempts_in(0.5) if works else asyncio.sleep(60.0))  # an old failure says nothing about now
             works = False
@@ -320,7 +320,7 @@ async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path:
             )
 
             with served:
-                assert taken.is_free
+                assert taken.is_reusable
 
 
 async def test_node_can_fall_silent_at_the_moment_when_its_watch_runs_out_of_time() -> None:
@@ -388,7 +388,7 @@ async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client:
         return msgspec.json.decode(text.replace(b'"ID"', b'"id"'), type=kind, strict=False)
 
     url = member.client_url("a")
-    status, shown = await etcd_client.status(url), in_json("/v3/maintenance/status", Status)
+    status, shown = await etcd_client.status(url), in_json("/v3/maintenance/status", StatusResponse)
     assert replace(status, dbSize=0, dbSizeInUse=0) == replace(shown, dbSize=0, dbSizeInUse=0)
     assert 0 < status.dbSizeInUse <= status.dbSize
     listed = in_json("/v3/cluster/member/list", MemberListResponse)

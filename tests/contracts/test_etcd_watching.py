@@ -6,7 +6,7 @@ import pytest
 from fakes.store_memory import Call, Fault, MemoryStore
 
 from quorate.adapters.etcd.errors import NoResponse, NotSent, Refused
-from quorate.adapters.etcd.messages import Event, Header, StoredKey, WatchResponse
+from quorate.adapters.etcd.messages import Event, ResponseHeader, StoredKey, WatchResponse
 from quorate.adapters.etcd.watching import WatchBroken, WatchState, range_end
 from quorate.model.records import Put
 from quorate.ports.store import Compacted, OutcomeUnknown, StoreAlarm, StoreUnavailable
@@ -19,12 +19,12 @@ def watch_state(after_revision: int = 10) -> WatchState:
 
 
 def created(revision: int) -> WatchResponse:
-    return WatchResponse(header=Header(revision=revision), created=True)
+    return WatchResponse(header=ResponseHeader(revision=revision), created=True)
 
 
 def events(*revisions: int, header: int = 99, fragment: bool = False) -> WatchResponse:
     kept = tuple(Event(StoredKey(b"/k/%d" % revision, b"", revision, revision)) for revision in revisions)
-    return WatchResponse(header=Header(revision=header), events=kept, fragment=fragment)
+    return WatchResponse(header=ResponseHeader(revision=header), events=kept, fragment=fragment)
 
 
 def test_watch_starts_again_one_revision_earlier_if_it_has_missed_changes() -> None:

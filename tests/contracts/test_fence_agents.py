@@ -12,7 +12,7 @@ import pytest
 from fakes.fencing_memory import MemoryAgents
 from fence_program import install
 
-from quorate.adapters.fencing import InstalledAgents
+from quorate.adapters.fencing import FenceAgentRunner
 from quorate.ports.fencing import AgentResult, FenceAgents
 
 
@@ -38,7 +38,7 @@ class Fake:
 class Real:
     def __init__(self, root: Path) -> None:
         self.name = install(root / "agents")
-        self.agents = InstalledAgents(str(root / "agents"))
+        self.agents = FenceAgentRunner(str(root / "agents"))
         (root / "7").write_text("on")
         self.inputs = {"folder": str(root), "passwd": "very secret"}
 

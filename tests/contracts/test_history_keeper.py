@@ -14,7 +14,7 @@ from in_memory.task_context import GivenContext
 from servers.etcd_members import EtcdMembers, running_members
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.messages import Status
+from quorate.adapters.etcd.messages import StatusResponse
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Position, Put
 from quorate.node.tasks.compaction import (
@@ -49,9 +49,9 @@ def test_quorum_resource_with_damaged_data_is_set_again_and_not_rebuilt_as_a_nod
 
 
 def test_database_file_is_wasteful_only_if_it_is_large_and_mostly_empty() -> None:
-    assert not needs_defragmentation(Status(dbSize=60 * MIB, dbSizeInUse=1 * MIB))
-    assert not needs_defragmentation(Status(dbSize=300 * MIB, dbSizeInUse=200 * MIB))
-    assert needs_defragmentation(Status(dbSize=300 * MIB, dbSizeInUse=20 * MIB))
+    assert not needs_defragmentation(StatusResponse(dbSize=60 * MIB, dbSizeInUse=1 * MIB))
+    assert not needs_defragmentation(StatusResponse(dbSize=300 * MIB, dbSizeInUse=200 * MIB))
+    assert needs_defragmentation(StatusResponse(dbSize=300 * MIB, dbSizeInUse=20 * MIB))
 
 
 @pytest.fixture

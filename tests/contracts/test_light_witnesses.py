@@ -16,7 +16,7 @@ from servers.object_servers import Kind, ObjectServers, running_servers, write_c
 from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
-from quorate.adapters.quorum_storage.witness_share import KEPT_GENERATIONS, ShareWitness
+from quorate.adapters.quorum_storage.witness_share import RETAINED_GENERATIONS, FileShareWitness
 from quorate.model.base import encode
 from quorate.model.quorum.light_witness import BOTH, MAX_RECORD_BYTES, LightRecord
 from quorate.ports.light_witness import LightWitness, WitnessLost
@@ -48,7 +48,7 @@ class Directory:
 
     def way(self, node: int) -> LightWitness:
         del node
-        return ShareWitness(self.path, "c-1", timeout_s=120.0)
+        return FileShareWitness(self.path, "c-1", timeout_s=120.0)
 
     def take_away(self) -> None:
         shutil.move(self.path, self.path.with_name("away"))
@@ -144,17 +144,17 @@ async def test_node_that_got_no_answer_can_read_that_its_record_was_written() ->
 
 
 async def test_light_witness_on_a_share_keeps_only_the_newest_records(tmp_path: Path) -> None:
-    way = ShareWitness(tmp_path, "c-1", timeout_s=120.0)
+    way = FileShareWitness(tmp_path, "c-1", timeout_s=120.0)
     current: LightRecord | None = None
-    for generation in range(1, 3 * KEPT_GENERATIONS):
+    for generation in range(1, 3 * RETAINED_GENERATIONS):
         wanted = record(generation, BOTH)
         assert await way.swap(current, wanted)
         current = wanted
-    assert sum(1 for _ in os.scandir(tmp_path / "quorate-c-1")) == KEPT_GENERATIONS
+    assert sum(1 for _ in os.scandir(tmp_path / "quorate-c-1")) == RETAINED_GENERATIONS
 
 
 async def test_damaged_record_is_reported_with_its_path(tmp_path: Path) -> None:
-    way = ShareWitness(tmp_path, "c-1", timeout_s=120.0)
+    way = FileShareWitness(tmp_path, "c-1", timeout_s=120.0)
     await way.swap(None, record(1, BOTH))
     for damage in (b"{", b" " * MAX_RECORD_BYTES + encode(record(1, BOTH))):
         (tmp_path / "quorate-c-1" / "generation-1" / "record").write_bytes(damage)
@@ -164,7 +164,7 @@ async def test_damaged_record_is_reported_with_its_path(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", ["generation-²", "generation-x", "generation-", f"generation-{10**30}"])
 async def test_strange_directory_on_the_share_does_not_hide_the_record(tmp_path: Path, name: str) -> None:
-    way = ShareWitness(tmp_path, "c-1", timeout_s=120.0)
+    way = FileShareWitness(tmp_path, "c-1", timeout_s=120.0)
     await way.swap(None, record(1, BOTH))
     (tmp_path / "quorate-c-1" / name).mkdir()
     assert await way.read() == record(1, BOTH)
@@ -172,10 +172,10 @@ async def test_strange_directory_on_the_share_does_not_hide_the_record(tmp_path:
 
 @pytest.mark.conformance("RT-21")
 async def test_missing_directory_or_a_file_is_refused_as_a_light_witness(tmp_path: Path) -> None:
-    assert [p.code for p in await ShareWitness(tmp_path / "nowhere", "c-1", timeout_s=120.0).check()] == [
+    assert [p.code for p in await FileShareWitness(tmp_path / "nowhere", "c-1", timeout_s=120.0).check()] == [
         "witness_share_missing"
     ]
     (tmp_path / "file").write_text("x")
-    assert [p.code for p in await ShareWitness(tmp_path / "file", "c-1", timeout_s=120.0).check()] == [
+    assert [p.code for p in await FileShareWitness(tmp_path / "file", "c-1", timeout_s=120.0).check()] == [
         "witness_share_missing"
     ]

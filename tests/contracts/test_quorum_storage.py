@@ -18,9 +18,14 @@ from loop_clock import leap
 from servers.iscsi_target import OpenDisk, Target, running_target
 
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.block_device import RENEWAL_MODULUS, START_MODULUS, BlockDevice, ClaimKey
-from quorate.adapters.quorum_storage.directory import Directory
-from quorate.adapters.quorum_storage.worker import Worker
+from quorate.adapters.quorum_storage.block_device import (
+    CLAIM_ID_MODULUS,
+    RENEWAL_COUNTER_MODULUS,
+    BlockDeviceStorage,
+    ReservationKey,
+)
+from quorate.adapters.quorum_storage.directory import DirectoryStorage
+from quorate.adapters.quorum_storage.worker import StorageIoThread
 from quorate.files.mounts import Mount, mount_of
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Progress, QuorumStorage, StorageLost
 
@@ -90,7 +95,7 @@ class DirectoryWorld:
         self._kind = mount_of(directory).type if falls else "nfs4"
 
     def way(self, node: int) -> QuorumStorage:
-        return Directory(
+        return DirectoryStorage(
             self.directory, timeout_s=20.0, find_mount=lambda path: Mount(path, self._kind, "server:/share")
         )
 
@@ -151,12 +156,12 @@ class DeviceWorld:
         self._paths = paths
         self._directory = directory
         self._directory.mkdir()
-        self._devices: dict[int, BlockDevice] = {}
+        self._devices: dict[int, BlockDeviceStorage] = {}
 
-    def way(self, node: int) -> BlockDevice:
+    def way(self, node: int) -> BlockDeviceStorage:
         if node not in self._devices:
             disk = OpenDisk(*(self._target.path(f"node{node}") for _ in range(self._paths)))
-            self._devices[node] = BlockDevice(lambda: disk, DirectoryMedium(self._directory), timeout_s=20.0)
+            self._devices[node] = BlockDeviceStorage(lambda: disk, DirectoryMedium(self._directory), timeout_s=20.0)
         return self._devices[node]
 
     def kill_holder(self, control: Control) -> None:
@@ -347,7 +352,7 @@ async def test_no_claim_is_written_below_a_storage_that_is_unmounted_during_the_
         directory.mkdir()
         return Mount(path, "ext4", "disk")
 
-    way = Directory(directory, timeout_s=20.0, find_mount=unmount)
+    way = DirectoryStorage(directory, timeout_s=20.0, find_mount=unmount)
     with pytest.raises(StorageLost):
         await way.claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING, known=True)
     assert list(directory.iterdir()) == []
@@ -429,12 +434,12 @@ async def test_storage_whose_directory_is_missing_is_reported_as_lost(tmp_path: 
 @pytest.mark.conformance("QU-08")
 @pytest.mark.parametrize("kind", ["cifs", "nfs", "fuse.sshfs"])
 async def test_storage_without_locks_is_refused(tmp_path: Path, kind: str) -> None:
-    way = Directory(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, kind, "server"))
+    way = DirectoryStorage(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, kind, "server"))
     assert [problem.code for problem in await way.check()] == ["quorum_storage_without_locks"]
 
 
 async def test_answer_of_the_storage_counts_if_a_busy_event_loop_sees_it_late() -> None:
-    worker, may_answer, has_answered = Worker("storage", 60.0), threading.Event(), threading.Event()
+    worker, may_answer, has_answered = StorageIoThread("storage", 60.0), threading.Event(), threading.Event()
     asking = asyncio.create_task(worker.run(may_answer.wait))
     await asyncio.sleep(0)
     worker._pool.submit(has_answered.set)
@@ -445,7 +450,7 @@ async def test_answer_of_the_storage_counts_if_a_busy_event_loop_sees_it_late() 
 
 
 async def test_storage_that_hangs_does_not_block_callers_and_keeps_no_lock(tmp_path: Path) -> None:
-    way, answers = Directory(tmp_path, timeout_s=0.05), threading.Event()
+    way, answers = DirectoryStorage(tmp_path, timeout_s=0.05), threading.Event()
     hanging = asyncio.create_task(way.worker.run(answers.wait))
     await asyncio.sleep(0)  # this request is the first in the queue, like an earlier one to a dead server
     with pytest.raises(StorageLost, match="not responded"):
@@ -456,24 +461,24 @@ async def test_storage_that_hangs_does_not_block_callers_and_keeps_no_lock(tmp_p
     with pytest.raises(StorageLost):
         await hanging
     async with asyncio.timeout(60):
-        while not (tmp_path / "claim").exists() or (await Directory(tmp_path, timeout_s=20.0).evidence()).locked:  # noqa: ASYNC110
+        while not (tmp_path / "claim").exists() or (await DirectoryStorage(tmp_path, timeout_s=20.0).evidence()).locked:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 
 
 async def test_pipe_instead_of_the_claim_file_is_reported(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "claim")
     with pytest.raises(StorageLost, match="a pipe"):
-        await Directory(tmp_path, timeout_s=20.0).evidence()
+        await DirectoryStorage(tmp_path, timeout_s=20.0).evidence()
 
 
 def test_claim_can_be_read_back_and_an_incomplete_one_is_refused() -> None:
     claim = Claim("c" * 36, 64, "f" * 16, 2**60, Progress(2**40, 2**60))
     block = claim_block.encode(claim, yielded=True)
-    assert len(block) == claim_block.BLOCK_BYTES
+    assert len(block) == claim_block.CLAIM_BLOCK_BYTES
     assert claim_block.decode(block) == (claim, True)
     assert claim_block.decode(b"\0" * 512) is None
     for cut in (1, 100, 511):
-        with pytest.raises(claim_block.BadBlock):
+        with pytest.raises(claim_block.CorruptClaimBlock):
             claim_block.decode(block[:cut] + b"\0" * (512 - cut))
     with pytest.raises(ValueError, match="too large for one block"):
         claim_block.encode(Claim("c" * 600, 1, "", 0, Progress()), yielded=False)
@@ -542,7 +547,7 @@ async def test_damaged_record_on_a_quorum_device_is_refused_with_a_remedy(device
 def test_claim_key_can_be_decoded_and_its_counter_restarts_at_zero() -> None:
     """Also for high numbers of nodes: they only rise, because no number is used again."""
     for node in (1, 64, 256, 70_000, (1 << 20) - 1):
-        key = ClaimKey(cluster=0xABCD, node=node, start=START_MODULUS - 1, renewal=RENEWAL_MODULUS - 1)
-        assert ClaimKey.from_number(key.number) == key
+        key = ReservationKey(cluster=0xABCD, node=node, start=CLAIM_ID_MODULUS - 1, renewal=RENEWAL_COUNTER_MODULUS - 1)
+        assert ReservationKey.from_number(key.number) == key
         assert key.number < 1 << 64
-        assert key.renewed() == ClaimKey(0xABCD, node, START_MODULUS - 1, 0)
+        assert key.renewed() == ReservationKey(0xABCD, node, CLAIM_ID_MODULUS - 1, 0)

@@ -12,7 +12,7 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory
 from servers.redfish import Controller, running_controller
 
-from quorate.adapters.fencing import InstalledAgents
+from quorate.adapters.fencing import FenceAgentRunner
 from quorate.control.cluster.fence_devices import check_device, create_device
 from quorate.core.fencing.targets import agent_parameters
 from quorate.model.cluster.fencing import FenceDevice
@@ -21,7 +21,7 @@ from quorate.schema.fencing import FenceTest, NewFenceDevice
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("fence-agents")]
 
-AGENTS: Final = InstalledAgents("/usr/sbin")
+AGENTS: Final = FenceAgentRunner("/usr/sbin")
 TIMEOUT_S: Final = 120
 
 

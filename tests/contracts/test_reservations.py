@@ -10,8 +10,8 @@ from fakes.scsi_memory import MemoryTarget
 from servers.iscsi_target import OpenDisk, Target, running_target, write
 
 from quorate.adapters.scsi import commands
-from quorate.adapters.scsi.commands import Conflict, ReservationType
-from quorate.adapters.scsi.reservations import Reservations
+from quorate.adapters.scsi.commands import ReservationConflict, ReservationType
+from quorate.adapters.scsi.reservations import ReservationClient
 from quorate.adapters.scsi.shared_disk import SharedDisk
 
 ONE, TWO, THREE = 0x0001_0000_0000_0001, 0x0002_0000_0000_0001, 0xFFFF_FFFF_FFFF_FFFF
@@ -26,19 +26,19 @@ def target(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Target | 
         yield made
 
 
-def registered_keys(target_path: commands.Transport) -> set[int]:
-    return set(Reservations(target_path).keys())
+def registered_keys(target_path: commands.ScsiTransport) -> set[int]:
+    return set(ReservationClient(target_path).keys())
 
 
 def test_a_fresh_disk_has_neither_keys_nor_a_reservation(target: Target) -> None:
     path = target.path("one")
     assert registered_keys(path) == set()
-    assert Reservations(path).reservation().key == 0
+    assert ReservationClient(path).reservation().key == 0
 
 
 def test_each_path_has_its_own_key_and_can_register_again(target: Target) -> None:
     path = target.path("one")
-    one, two = Reservations(path), Reservations(target.path("two"))
+    one, two = ReservationClient(path), ReservationClient(target.path("two"))
     one.register(ONE)
     one.register(ONE)
     two.register(TWO)
@@ -51,18 +51,18 @@ def test_each_path_has_its_own_key_and_can_register_again(target: Target) -> Non
 
 def test_one_path_has_the_reservation_and_no_other_path_can_write(target: Target) -> None:
     path_one, path_two, path_three = target.path("one"), target.path("two"), target.path("three")
-    one, two = Reservations(path_one), Reservations(path_two)
+    one, two = ReservationClient(path_one), ReservationClient(path_two)
     one.register(ONE)
     one.reserve(ONE)
     one.reserve(ONE)
     held = two.reservation()
     assert (held.key, held.type) == (ONE, ReservationType.HOLDER)
     two.register(TWO)
-    with pytest.raises(Conflict):
+    with pytest.raises(ReservationConflict):
         two.reserve(TWO)
-    assert write(path_one) == commands.Status.GOOD
-    assert write(path_two) == commands.Status.RESERVATION_CONFLICT, "its key is registered, but has no reservation"
-    assert write(path_three) == commands.Status.RESERVATION_CONFLICT
+    assert write(path_one) == commands.ScsiStatus.GOOD
+    assert write(path_two) == commands.ScsiStatus.RESERVATION_CONFLICT, "its key is registered, but has no reservation"
+    assert write(path_three) == commands.ScsiStatus.RESERVATION_CONFLICT
     one.release(ONE)
     two.reserve(TWO)
     assert one.reservation().key == TWO
@@ -70,24 +70,24 @@ def test_one_path_has_the_reservation_and_no_other_path_can_write(target: Target
 
 def test_preemption_takes_the_reservation_and_blocks_the_previous_holder(target: Target) -> None:
     path_one, path_two = target.path("one"), target.path("two")
-    one, two = Reservations(path_one), Reservations(path_two)
+    one, two = ReservationClient(path_one), ReservationClient(path_two)
     one.register(ONE)
     one.reserve(ONE)
     two.register(TWO)
     two.preempt(TWO, ONE)
     assert two.reservation().key == TWO
     assert registered_keys(path_two) == {TWO}
-    assert write(path_one) == commands.Status.RESERVATION_CONFLICT
-    assert write(path_two) == commands.Status.GOOD
-    with pytest.raises(Conflict):
+    assert write(path_one) == commands.ScsiStatus.RESERVATION_CONFLICT
+    assert write(path_two) == commands.ScsiStatus.GOOD
+    with pytest.raises(ReservationConflict):
         one.reserve(ONE)
 
 
 def test_path_without_a_registered_key_cannot_preempt_a_reservation(target: Target) -> None:
-    one, two = Reservations(target.path("one")), Reservations(target.path("two"))
+    one, two = ReservationClient(target.path("one")), ReservationClient(target.path("two"))
     one.register(ONE)
     one.reserve(ONE)
-    with pytest.raises(Conflict):
+    with pytest.raises(ReservationConflict):
         two.preempt(TWO, ONE)
     assert one.reservation().key == ONE
 
@@ -95,13 +95,13 @@ def test_path_without_a_registered_key_cannot_preempt_a_reservation(target: Targ
 def test_holder_keeps_the_reservation_when_it_registers_its_next_key(target: Target) -> None:
     """The holder of a device renews its claim in this way: it registers the next key."""
     path = target.path("two")
-    one, two = Reservations(target.path("one")), Reservations(path)
+    one, two = ReservationClient(target.path("one")), ReservationClient(path)
     one.register(ONE)
     one.reserve(ONE)
     one.change_key(ONE, ONE + 1)
     assert registered_keys(path) == {ONE + 1}
     assert two.reservation().key == ONE + 1
-    with pytest.raises(Conflict):
+    with pytest.raises(ReservationConflict):
         one.change_key(ONE, ONE + 2)
 
 
@@ -112,9 +112,9 @@ def two_paths(target: Target, name: str) -> OpenDisk:
 def test_owner_writes_on_all_its_paths_and_the_previous_owner_on_none(target: Target) -> None:
     one, two, single = two_paths(target, "one"), two_paths(target, "two"), OpenDisk(target.path("single"))
     SharedDisk(one).take(ONE, 0)
-    assert (one.writes(), two.writes(), SharedDisk(one).keep(ONE)) == ({True}, {False}, True)
+    assert (one.writes(), two.writes(), SharedDisk(one).verify_reservation(ONE)) == ({True}, {False}, True)
     SharedDisk(two).take(TWO, ONE)
-    assert not SharedDisk(one).keep(ONE)
+    assert not SharedDisk(one).verify_reservation(ONE)
     SharedDisk(one).release(ONE)
     assert (one.writes(), two.writes()) == ({False}, {True})
     SharedDisk(single).take(THREE, TWO)
@@ -128,10 +128,10 @@ def test_path_that_is_down_at_the_takeover_is_used_only_after_it_has_the_key(tar
     disk = two_paths(target, "one")
     disk.paths[failed].is_plugged = False
     SharedDisk(disk).take(ONE, 0)
-    assert SharedDisk(disk).keep(ONE)
+    assert SharedDisk(disk).verify_reservation(ONE)
     assert (disk.writes(), disk.paths[failed].is_enabled) == ({True}, False)
     disk.paths[failed].is_plugged, disk.paths[1 - failed].is_plugged = True, False
-    assert SharedDisk(disk).keep(ONE)
+    assert SharedDisk(disk).verify_reservation(ONE)
     assert (disk.writes(), disk.paths[failed].is_enabled) == ({True}, True)
 
 

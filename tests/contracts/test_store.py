@@ -15,7 +15,7 @@ from servers.etcd_members import EtcdMembers, running_members
 from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.program import EtcdMissing, find_binary
+from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Absent, Delete, Equals, Guard, Put, Unchanged, WatchBatch, WatchEvent, Write
 from quorate.ports.store import Compacted, OutcomeUnknown, Store, StoreRefused, StoreUnavailable
@@ -27,7 +27,7 @@ RETRY_FOR_S = 20.0
 def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdMembers]:
     try:
         find_binary(os.environ)
-    except EtcdMissing as missing:
+    except EtcdBinaryNotFound as missing:
         pytest.fail(str(missing), pytrace=False)
     with running_members(Path(tmp_path_factory.mktemp("etcd")), ["a"]) as members:
         yield members

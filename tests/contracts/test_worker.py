@@ -17,13 +17,13 @@ from fakes.worker_memory import MemoryWorker
 from loop_clock import leap
 from servers.rest_server import SITE, rest_server
 
-from quorate.adapters.worker.process import GRACE_S, IDLE_S, Limits, WorkerProcess
+from quorate.adapters.worker.process import JOB_CANCEL_GRACE_S, WORKER_IDLE_TIMEOUT_S, WorkerLimits, WorkerProcess
 from quorate.control.execution.access import UNKNOWN_CALLER, Role, require_role
 from quorate.model.problems import Refused
 from quorate.ports.worker import Worker, by_reference
 from quorate.runtime.threads import cpu_account
 
-LIMITS = Limits(time_s=1000, memory_mib=200, nice=1)
+LIMITS = WorkerLimits(time_s=1000, memory_mib=200, nice=1)
 ENDLESS = partial(re.compile("(a+)+b").match, "a" * 100)
 """A match that never releases the GIL."""
 
@@ -44,7 +44,7 @@ def stat(pid: int, name: str) -> str:
 @pytest.fixture
 async def process() -> AsyncIterator[WorkerProcess]:
     yield WorkerProcess("viewer", LIMITS)
-    leap(IDLE_S)
+    leap(WORKER_IDLE_TIMEOUT_S)
     await until(lambda: all(task.get_name() != "worker viewer" for task in asyncio.all_tasks()))
 
 
@@ -98,7 +98,7 @@ async def test_worker_has_low_priority_is_reused_and_exits_when_idle(process: Wo
     assert os.getpriority(os.PRIO_PROCESS, pid) >= LIMITS.nice
     assert stat(pid, "oom_score_adj") == "1000"
     assert await process.run(os.getpid) == pid
-    leap(IDLE_S)
+    leap(WORKER_IDLE_TIMEOUT_S)
     await until(lambda: not stat(pid, "stat"))
     assert await process.run(os.getpid) != pid
 
@@ -119,7 +119,7 @@ async def test_worker_is_killed_after_its_caller_has_left(process: WorkerProcess
     pid, job = await endless_job(process)
     job.cancel()
     await asyncio.wait([job])
-    leap(GRACE_S)
+    leap(JOB_CANCEL_GRACE_S)
     await until(lambda: not stat(pid, "stat"))
 
 

@@ -10,8 +10,8 @@ import pytest
 from real_nodes.hosted_processes import hosted_processes
 
 from quorate.adapters.alerts import RealAlertSender
-from quorate.adapters.fencing import InstalledAgents
-from quorate.adapters.quorum_storage.directory import Directory
+from quorate.adapters.fencing import FenceAgentRunner
+from quorate.adapters.quorum_storage.directory import DirectoryStorage
 from quorate.files.path_rights import change_problem, command_problem, replace_problem
 from quorate.files.path_uses import path_checks
 from quorate.model.base import replace
@@ -216,7 +216,7 @@ async def test_root_runs_no_alert_command_that_a_user_can_replace(home: Path, tm
 @pytest.mark.root
 async def test_root_runs_no_fence_agent_that_a_user_can_replace(home: Path, tmp_path: Path) -> None:
     (home / "bin/run").rename(home / "bin/fence_own")
-    assert "user nobody can change" in str(await InstalledAgents(f"{home}/bin").call("fence_own", {}, 20))
+    assert "user nobody can change" in str(await FenceAgentRunner(f"{home}/bin").call("fence_own", {}, 20))
     assert not (tmp_path / "ran").exists()
 
 
@@ -229,7 +229,7 @@ def test_root_loads_no_type_below_a_directory_of_a_user(home: Path) -> None:
 
 @pytest.mark.root
 async def test_quorum_directory_of_a_user_is_refused_and_his_link_is_not_followed(home: Path, tmp_path: Path) -> None:
-    storage = Directory(home, timeout_s=20)
+    storage = DirectoryStorage(home, timeout_s=20)
     assert [one.code for one in await storage.check()] == ["quorum_directory_unsafe"]
     (home / "member").symlink_to(tmp_path / "safe")
     with pytest.raises(ClaimRefused, match="member is a symbolic link"):

@@ -20,7 +20,7 @@ from starlette.types import Message
 from quorate.adapters import encryption
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.http2 import Connection
-from quorate.adapters.etcd.messages import Event, Header, StoredKey, WatchResponse
+from quorate.adapters.etcd.messages import Event, ResponseHeader, StoredKey, WatchResponse
 from quorate.adapters.etcd.protobuf import decode as decode_message
 from quorate.adapters.etcd.protobuf import encode as encode_message
 from quorate.adapters.etcd.watching import WatchState
@@ -264,7 +264,7 @@ PARSERS: Final = {
     "changes in the database": Parser(
         read_watch,
         (
-            encode_message(WatchResponse(Header(revision=5), created=True)),
+            encode_message(WatchResponse(ResponseHeader(revision=5), created=True)),
             encode_message(WatchResponse(events=(Event(StoredKey(b"q/a", b"a", 7, 7)),), fragment=True)),
             encode_message(WatchResponse(events=(Event(StoredKey(b"q/b", mod_revision=7), "DELETE"),))),
         ),

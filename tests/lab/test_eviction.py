@@ -103,7 +103,7 @@ def sign_as(lab: Lab, number: int, directory: Path) -> tuple[Path, Path]:
     place = root(lab, number) / "var/lib/quorate/pki"
     authority, made = pki.load_ca(place, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.generate_key()
     files = directory / "forged.pem", directory / "forged.key"
-    files[0].write_bytes(pki.sign_node(authority, pki.create_csr(made, "node1"), "node1", ["127.0.0.1"]))
+    files[0].write_bytes(pki.issue_node_certificate(authority, pki.create_csr(made, "node1"), "node1", ["127.0.0.1"]))
     files[1].write_bytes(made)
     return files
 

@@ -19,7 +19,7 @@ from real_nodes.made_labs import seen_from_here, state_directory
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.adapters.etcd.wal import read_wal_end
-from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
+from quorate.adapters.kernel.neighbours import ANNOUNCE_SCHEDULE_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM
@@ -116,7 +116,7 @@ def test_service_address_is_announced_again_after_a_cut_network_has_healed(clust
     """The client hears a whole series. The rest of an earlier series is shorter, and each minute brings only one."""
     with under_watch(cluster), ThreadPoolExecutor() as pool:
         until_healthy(cluster)
-        listener = hear_announcements("net-client", ADDRESS, len(ANNOUNCE_AFTER_S), 18)
+        listener = hear_announcements("net-client", ADDRESS, len(ANNOUNCE_SCHEDULE_S), 18)
         heard = pool.submit(cluster.execute, "client", *listener)
         cluster.lab.partition(PREFERRED_NODE, "others", networks=("b",))
         until("the status shows the cut", lambda: bool(problems(cluster)), TIMEOUT_S)

@@ -19,7 +19,7 @@ from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output
 from real_nodes.real_processes import priority_of
 from real_nodes.under_watch import until
 
-from quorate.adapters.kernel.interfaces import links_and_addresses
+from quorate.adapters.kernel.interfaces import list_links_and_addresses
 from quorate.adapters.process.proc import stat_fields
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
@@ -34,7 +34,7 @@ HELPER = "/bin/sleep 86398.25"
 
 
 def addresses() -> str:
-    found = links_and_addresses()
+    found = list_links_and_addresses()
     assert found is not None
     return " ".join(one.address for one in found[1] if one.interface_index == socket.if_nametoindex("lo"))
 

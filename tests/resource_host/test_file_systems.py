@@ -19,7 +19,7 @@ from in_soak import variant
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
 from quorate.adapters import file_systems
-from quorate.adapters.hidden_holders import list_suspects
+from quorate.adapters.hidden_holders import list_suspected_holders
 from quorate.files.mounts import mount_of, mounts_of_device
 from quorate.files.unmounting import unmount_all
 from quorate.model.base import replace
@@ -368,7 +368,7 @@ def test_mount_that_a_lease_has_left_is_removed_before_the_disk_is_reserved(
 ) -> None:
     """A loop device cannot be reserved, so the start gets no further than that."""
     mount("--mkdir", disk[0], tmp_path / "data")
-    file_systems.shut_down(mount_of(tmp_path / "data"))
+    file_systems.shut_down_file_system(mount_of(tmp_path / "data"))
     service.send(opened(disk, tmp_path / "data", reservation="required"), Online("r", 1))
     service.until(lambda report: "reserv" in repr(report))
     assert file_systems.is_released(disk[0])
@@ -403,7 +403,7 @@ def test_file_system_is_shut_down_at_all_its_mounts(disk: tuple[str, str], tmp_p
     mounts = mounts_of_device(device, file_systems.device_number(device))
     assert {one.point for one in mounts} == {first, second}
     for one in mounts:
-        file_systems.shut_down(one)
+        file_systems.shut_down_file_system(one)
     with pytest.raises(OSError, match="Input/output error"):
         (second / "file").write_text("text")
 
@@ -457,7 +457,7 @@ def test_sentinel_ends_the_copy_of_a_user_and_only_names_that_of_root(disk: tupl
         os.close(handle)
         assert ending is not None
         assert (ending.si_status, user.wait(10), root.poll()) == (1, -signal.SIGKILL, None)
-        assert f"sh (process {root.pid} of user root) has it in another mount namespace" in list_suspects(
+        assert f"sh (process {root.pid} of user root) has it in another mount namespace" in list_suspected_holders(
             device, number
         )
 

@@ -25,8 +25,8 @@ from real_nodes.host_under_test import (
 from real_nodes.real_processes import wait_until
 from user_folders import Directories
 
-from quorate.adapters.encryption import new_key, read_keyring_file
-from quorate.adapters.process.output import MAX_LINES
+from quorate.adapters.encryption import generate_key, read_keyring_file
+from quorate.adapters.process.output import MAX_LINES_PER_PERIOD
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret import resource_binding
 from quorate.runtime.clock import boot_time_s
@@ -168,7 +168,7 @@ def test_output_of_a_program_in_the_log_is_limited(host: HostUnderTest) -> None:
     service.send(open_program("seq 1 100000"), Online("r", 1))
     service.state(ReportedState.FAILED)
     lines = [report.text for report in service.seen if isinstance(report, LogRecord)]
-    assert len(lines) <= MAX_LINES + 2
+    assert len(lines) <= MAX_LINES_PER_PERIOD + 2
     assert "bytes of output were lost" in lines[-1]
 
 
@@ -458,7 +458,7 @@ def test_resource_that_did_not_stop_is_killed_when_that_becomes_allowed(host: Ho
 @pytest.mark.root
 def test_program_gets_its_secrets_and_does_not_start_if_they_cannot_be_decrypted(tmp_path: Path) -> None:
     keys = tmp_path / "secrets.key"
-    keys.write_bytes(new_key())
+    keys.write_bytes(generate_key())
     pin = read_keyring_file(keys).seal(["PIN=hush"], resource_binding("r", "secret_environment"), "1")
     properties: dict[str, PropertyValue] = {
         "command_line": "sh -c 'echo pin $PIN ${#PIN}; exec sleep 86400'",

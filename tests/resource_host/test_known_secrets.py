@@ -12,7 +12,7 @@ import pytest
 from in_memory.quiet_host import QuietHost
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
-from quorate.adapters.encryption import new_key, read_keyring_text
+from quorate.adapters.encryption import generate_key, read_keyring_text
 from quorate.adapters.process.output import OutputWriter
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.security.secret import resource_binding
@@ -21,7 +21,7 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources import BUILT_IN, find_type
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State
 
-KEY = new_key()
+KEY = generate_key()
 KEYS = read_keyring_text(KEY.decode())
 PROPERTIES = [(name, one) for name in BUILT_IN for one in find_type(name).manifest.properties]
 SECRETS = [pytest.param(name, one, id=f"{name}.{one.name}") for name, one in PROPERTIES if one.secret]

@@ -14,7 +14,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 from real_nodes.under_watch import until
 
-from quorate.adapters.encryption import new_key, read_keyring_file
+from quorate.adapters.encryption import generate_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.model.security.secret import resource_binding
@@ -175,7 +175,7 @@ def addresses(port: int, name: str = "www") -> list[str]:
 
 @pytest.fixture
 def service(tmp_path: Path) -> Iterator[ServiceEnd]:
-    (tmp_path / "secrets").write_bytes(new_key())
+    (tmp_path / "secrets").write_bytes(generate_key())
     with HostUnderTest(tmp_path, "--secret-keys", str(tmp_path / "secrets")) as host:
         yield host.connect()
 

@@ -84,8 +84,8 @@ def signed(file: Path, authority: pki.CertificateAndKey, name: str, user: str = 
     """Write a key, with a certificate for a client or for the server on 127.0.0.1."""
     key = pki.generate_key()
     if name == "server":
-        return give(file, pki.sign_cluster(authority, key, ["127.0.0.1"]) + key, user)
-    return give(file, pki.sign_user(authority, pki.create_csr(key, name), name, 2**32) + key, user)
+        return give(file, pki.issue_cluster_certificate(authority, key, ["127.0.0.1"]) + key, user)
+    return give(file, pki.issue_user_certificate(authority, pki.create_csr(key, name), name, 2**32) + key, user)
 
 
 async def check_false_primaries(replicas: Replicas, certificate: Path) -> None:

@@ -11,7 +11,7 @@ from fakes.scsi_memory import MemoryTarget
 from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, Target, running_target, write
 
-from quorate.adapters.scsi.commands import Status
+from quorate.adapters.scsi.commands import ScsiStatus
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.resource_host.facilities.reservations import HostedReservations
 from quorate.sdk.facilities import HoldRefused
@@ -54,7 +54,7 @@ class Node:
         self.reservations = HostedReservations(resource_id, lease_is_valid, lambda _: None, lambda _: disk)
 
     def can_write(self) -> bool:
-        return write(self.session) == Status.GOOD
+        return write(self.session) == ScsiStatus.GOOD
 
     async def reserve(self) -> None:
         await self.reservations.reserve(DISK)

@@ -20,7 +20,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, processes_with
 from real_nodes.under_watch import until
 
-from quorate.adapters.encryption import new_key, read_keyring_file
+from quorate.adapters.encryption import generate_key, read_keyring_file
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_properties, complete_properties
@@ -99,7 +99,7 @@ class Node:
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[Node]:
     secrets, image = tmp_path / "secrets", tmp_path / "image"
-    secrets.write_bytes(new_key())
+    secrets.write_bytes(generate_key())
     with image.open("wb") as file:
         file.truncate(32 << 20)
     subprocess.run(("mkfs.ext4", "-q", image), check=True)

@@ -27,7 +27,7 @@ PARTITIONS = {446: struct.pack("<B3xB3xII", 0, 0x83, 2048, 2048), 510: b"\x55\xa
 async def test_error_says_what_the_disk_has_and_what_helps(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, content: dict[int, bytes], wanted: str, said: str
 ) -> None:
-    monkeypatch.setattr("quorate.adapters.disk_ids.TIMEOUT_S", 120.0)
+    monkeypatch.setattr("quorate.adapters.disk_ids.DISK_PROBE_TIMEOUT_S", 120.0)
     disk = bytearray(2 << 20)
     for place, data in content.items():
         disk[place : place + len(data)] = data

@@ -13,7 +13,7 @@ from urllib.request import getproxies
 import pytest
 from in_memory.node_in_memory import faces_world
 
-from quorate.adapters.fencing import InstalledAgents
+from quorate.adapters.fencing import FenceAgentRunner
 from quorate.model.problems import Refused
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
@@ -90,7 +90,7 @@ async def test_only_the_fence_agents_of_clouds_get_the_proxy(tmp_path: Path, mon
     for agent in ("fence_aws", "fence_redfish"):
         (tmp_path / agent).write_text("#!/bin/sh\nenv\n")
         (tmp_path / agent).chmod(0o755)
-        answer = await InstalledAgents(str(tmp_path)).call(agent, {}, timeout_s=60)
+        answer = await FenceAgentRunner(str(tmp_path)).call(agent, {}, timeout_s=60)
         assert (PROXY.url in str(answer)) == (agent == "fence_aws")
 
 

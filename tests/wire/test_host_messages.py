@@ -128,7 +128,7 @@ def test_file_that_is_no_lease_page_is_refused(tmp_path: Path) -> None:
 def test_arp_probe_and_announcement_have_the_correct_fields() -> None:
     hardware = bytes.fromhex("020000000007")
     asked = arp.parse(arp.build_probe(hardware, "192.0.2.7"))
-    assert asked == arp.ArpPacket(arp.REQUEST, hardware, "0.0.0.0", bytes(6), "192.0.2.7")
+    assert asked == arp.ArpPacket(arp.ARPOP_REQUEST, hardware, "0.0.0.0", bytes(6), "192.0.2.7")
     packet = arp.parse(arp.build_announcement(hardware, "192.0.2.7"))
     assert packet is not None
     assert (packet.sender_address, packet.target_address) == ("192.0.2.7", "192.0.2.7")
@@ -150,7 +150,7 @@ def test_probes_and_announcements_name_the_address_and_the_machine_that_claims_i
 
 
 def test_lease_renewal_deletes_and_adds_the_element_of_each_family_in_one_batch() -> None:
-    data = rules.build_batch(rules.renew_messages("quorate", rules.FAMILIES, 1400), sequence=5)
+    data = rules.build_batch(rules.build_renew_messages("quorate", rules.NFT_FAMILIES, 1400), sequence=5)
     messages = netlink.parse(data)
     assert [message.kind for message in messages] == [0x10, *[0xA0E, 0xA0C] * 3, 0x11]
     assert [message.body[0] for message in messages] == [0, 2, 2, 3, 3, 10, 10, 0]

@@ -102,7 +102,7 @@ def token_body() -> bytes:
 
 def block(body: bytes) -> bytes:
     """Return a block of the quorum storage with the right checksum."""
-    kept = body[: claim_block.BLOCK_BYTES - 16].ljust(claim_block.BLOCK_BYTES - 16)
+    kept = body[: claim_block.CLAIM_BLOCK_BYTES - 16].ljust(claim_block.CLAIM_BLOCK_BYTES - 16)
     return kept + sha256(kept).digest()[:16]
 
 
@@ -207,7 +207,9 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "join token as typed": Parser(
         lambda data: decode_token(data.decode(errors="replace")), (token(token_body()).encode(),), (BadToken,)
     ),
-    "claim": Parser(lambda data: claim_block.decode(block(data)), (CLAIM[:-16].rstrip(),), (claim_block.BadBlock,)),
+    "claim": Parser(
+        lambda data: claim_block.decode(block(data)), (CLAIM[:-16].rstrip(),), (claim_block.CorruptClaimBlock,)
+    ),
     "file tree": Parser(
         lambda data: file_tree.unpack_tree(zlib.compress(data, 1), "it"),
         (encode(TREE), encode(FileTree(entries=(FileEntry(path="", kind="file", content=b"a"),)))),
@@ -246,7 +248,11 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     ),
     "answer of etcd": Parser(
         lambda data: protobuf.decode(data, messages.MemberListResponse),
-        (protobuf.encode(messages.MemberListResponse(messages.Header(7), (messages.Member(1 << 63, "a", ("b",)),))),),
+        (
+            protobuf.encode(
+                messages.MemberListResponse(messages.ResponseHeader(7), (messages.Member(1 << 63, "a", ("b",)),))
+            ),
+        ),
         (ValueError,),
     ),
     "answer of a member to its peers": Parser(
@@ -275,9 +281,9 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (CorruptData,),
     ),
     "reservation of a disk": Parser(
-        scsi.decode_reservation, (struct.pack(">IIQ5xB2x", 1, 16, 5, scsi.ReservationType.HOLDER),), (scsi.ScsiProblem,)
+        scsi.decode_reservation, (struct.pack(">IIQ5xB2x", 1, 16, 5, scsi.ReservationType.HOLDER),), (scsi.ScsiError,)
     ),
-    "keys of a disk": Parser(scsi.decode_keys, (struct.pack(">II2Q", 1, 16, 5, 6),), (scsi.ScsiProblem,)),
+    "keys of a disk": Parser(scsi.decode_keys, (struct.pack(">II2Q", 1, 16, 5, 6),), (scsi.ScsiError,)),
     "packet with a permit": Parser(
         lambda data: probe_permit.reply_to(data, [KEY]), (probe_permit.create_permit(bytes(16), KEY) + bytes(99),), ()
     ),

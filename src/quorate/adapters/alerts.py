@@ -32,10 +32,10 @@ from quorate.runtime.tls_socket import patch_socket_leak
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-TIMEOUT_S: Final = 25.0
-MAX_CHARACTERS: Final = 300
+DELIVERY_TIMEOUT_S: Final = 25.0
+MAX_ERROR_CHARS: Final = 300
 """Maximum length of an error message that quotes a response or a program's output."""
-MAX_BYTES: Final = 65_536
+MAX_RESPONSE_BYTES: Final = 65_536
 """Maximum number of bytes read from a mail server or webhook, or kept of a program's output."""
 
 
@@ -45,7 +45,7 @@ class RealAlertSender:
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
         """Deliver an alert. Return the error message, or an empty string on success."""
         try:
-            async with asyncio.timeout(TIMEOUT_S + 5):
+            async with asyncio.timeout(DELIVERY_TIMEOUT_S + 5):
                 match receiver.way:
                     case "mail":
                         return await in_thread(_send_mail, receiver, secrets, message)
@@ -54,7 +54,7 @@ class RealAlertSender:
                     case "command":
                         return await _run_command(receiver, message)
         except TimeoutError:
-            return f"no response within {TIMEOUT_S:g} s"
+            return f"no response within {DELIVERY_TIMEOUT_S:g} s"
         except Exception as problem:  # noqa: BLE001 - one receiver with a wrong value must not silence the others
             return _sanitize(f"the settings of {receiver.name} cannot be used: {problem}", secrets)
 
@@ -77,7 +77,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
     tls = patch_socket_leak(ssl.create_default_context())
-    has_tls, deadline_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + TIMEOUT_S
+    has_tls, deadline_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + DELIVERY_TIMEOUT_S
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
         def getreply(self) -> object:
@@ -87,7 +87,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
             return super().getreply()
 
     try:
-        with LimitedServer(host, port, timeout=TIMEOUT_S, **({"context": tls} if has_tls else {})) as server:
+        with LimitedServer(host, port, timeout=DELIVERY_TIMEOUT_S, **({"context": tls} if has_tls else {})) as server:
             server.ehlo_or_helo_if_needed()
             if receiver.user and not has_tls:
                 server.starttls(context=tls)
@@ -101,7 +101,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
 
 class _LimitedReader(io.RawIOBase):
     def __init__(self, connection: socket.socket, deadline_s: float) -> None:
-        self._connection, self._deadline_s, self._left_bytes = connection, deadline_s, MAX_BYTES
+        self._connection, self._deadline_s, self._left_bytes = connection, deadline_s, MAX_RESPONSE_BYTES
 
     @override
     def readable(self) -> bool:
@@ -110,7 +110,7 @@ class _LimitedReader(io.RawIOBase):
     @override
     def readinto(self, buffer: Buffer, /) -> int:
         if self._left_bytes <= 0:
-            raise OSError(f"the response is larger than {MAX_BYTES} bytes")
+            raise OSError(f"the response is larger than {MAX_RESPONSE_BYTES} bytes")
         while (left_s := self._deadline_s - boot_time_s()) > 0:
             stop_if_abandoned()
             self._connection.settimeout(min(left_s, 0.5))
@@ -119,7 +119,7 @@ class _LimitedReader(io.RawIOBase):
                 self._connection.settimeout(left_s)  # for the next command
                 self._left_bytes -= count
                 return count
-        raise TimeoutError(f"no complete response within {TIMEOUT_S:g} s")
+        raise TimeoutError(f"no complete response within {DELIVERY_TIMEOUT_S:g} s")
 
 
 def _parse_server(text: str) -> tuple[str, int]:
@@ -136,16 +136,22 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         headers["authorization"] = f"Bearer {token}"
     url, body = secrets.get("url") or receiver.target, encode(message)
     request = HttpRequest(
-        "POST", url, timeout_s=TIMEOUT_S, max_bytes=MAX_BYTES, truncate=True, headers=headers, body=body
+        "POST",
+        url,
+        timeout_s=DELIVERY_TIMEOUT_S,
+        max_bytes=MAX_RESPONSE_BYTES,
+        truncate=True,
+        headers=headers,
+        body=body,
     )
     try:
         async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.from_environment().url_for(url))) as http:
             response = await http.send(request)
     except NoResponse as problem:
-        return f"no response within {TIMEOUT_S:g} s" if problem.timed_out else _sanitize(str(problem), secrets)
+        return f"no response within {DELIVERY_TIMEOUT_S:g} s" if problem.timed_out else _sanitize(str(problem), secrets)
     if 200 <= response.status < 300:
         return ""
-    text = complete_lines(response.content, MAX_BYTES)
+    text = complete_lines(response.content, MAX_RESPONSE_BYTES)
     return _sanitize(_with_detail(f"status {response.status}", text), secrets)
 
 
@@ -159,14 +165,14 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
     try:
         ended = await ChildProgram(
             (receiver.target,),
-            timeout_s=TIMEOUT_S,
-            max_bytes=MAX_BYTES,
+            timeout_s=DELIVERY_TIMEOUT_S,
+            max_bytes=MAX_RESPONSE_BYTES,
             keep_tail=True,
             input=encode(message),
             environment=fixed_environment(account) | Proxy.from_environment().for_programs(),
             directory="/",
             user=account,
-            linger_s=TIMEOUT_S,  # a script can leave the sending to a program in the background
+            linger_s=DELIVERY_TIMEOUT_S,  # a script can leave the sending to a program in the background
         ).run()
     except OSError as problem:
         return f"{receiver.target} cannot be run: {problem.strerror}"
@@ -181,4 +187,4 @@ def _with_detail(what: str, detail: str) -> str:
 
 def _sanitize(text: str, secrets: Mapping[str, str]) -> str:
     text = SecretMask(secret_parts(list(secrets.values()))).mask(text)
-    return " ".join(text.split())[:MAX_CHARACTERS]
+    return " ".join(text.split())[:MAX_ERROR_CHARS]

@@ -16,18 +16,18 @@ from quorate.files.paths import locate_file, open_regular, write_file
 from quorate.model.backup.archive import BackupManifest
 from quorate.model.problems import Problem, Refused, error
 
-SUFFIX: Final = ".tar"
-MAX_SIZE_BYTES: Final = 512 << 20
+BACKUP_FILE_SUFFIX: Final = ".tar"
+MAX_BACKUP_BYTES: Final = 512 << 20
 
 
 def backup_name(manifest: BackupManifest) -> str:
     """Return a backup's file name from cluster name, time and revision. The names sort chronologically."""
     cluster = re.sub(r"[^A-Za-z0-9-]+", "_", manifest.cluster_name) or "cluster"
     at = re.sub(r"[^0-9TZ]", "", manifest.at.partition(".")[0]) + "Z"
-    return f"quorate-{cluster}-{at}-r{manifest.generation}.{manifest.revision}{SUFFIX}"
+    return f"quorate-{cluster}-{at}-r{manifest.generation}.{manifest.revision}{BACKUP_FILE_SUFFIX}"
 
 
-def target_problems(target: Path) -> list[Problem]:
+def check_backup_target(target: Path) -> list[Problem]:
     """Check that a backup can be written to `target`. Return the problems, or an empty list (DB-11)."""
     directory = target if target.is_dir() else target.parent
     if not directory.is_dir():
@@ -41,7 +41,7 @@ def target_problems(target: Path) -> list[Problem]:
 
 def write_backup(target: Path, manifest: BackupManifest, data: bytes) -> Path:
     """Write a backup to a file or directory, and return its path. Raises Refused, leaving no partial file."""
-    problems = target_problems(target)
+    problems = check_backup_target(target)
     if problems:
         raise Refused(problems)
     path = target / backup_name(manifest) if target.is_dir() else target
@@ -61,19 +61,19 @@ def read_backup(path: Path) -> bytes:
             descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
         with os.fdopen(descriptor, "rb") as file:
             size_bytes = os.fstat(descriptor).st_size
-            if size_bytes > MAX_SIZE_BYTES:
-                raise Refused([error("backup_file_too_large", where=str(path), file=path, most=MAX_SIZE_BYTES)])
+            if size_bytes > MAX_BACKUP_BYTES:
+                raise Refused([error("backup_file_too_large", where=str(path), file=path, most=MAX_BACKUP_BYTES)])
             return file.read(size_bytes)
     except OSError as problem:
         why = problem.strerror or problem
         raise Refused([error("backup_unreadable", where=str(path), file=path, problem=why)]) from problem
 
 
-STALE_S: Final = 3600.0
+PARTIAL_FILE_MAX_AGE_S: Final = 3600.0
 """Age in seconds after which a partial file is removed, because its writer must have died."""
 
 
-def scheduled_name(manifest: BackupManifest) -> str:
+def scheduled_backup_name(manifest: BackupManifest) -> str:
     """Return the file name for a scheduled backup, built from cluster ID, time, generation and revision."""
     at = re.sub(r"[^0-9TZ]", "", manifest.at.partition(".")[0]) + "Z"
     return f"quorate-scheduled-{manifest.cluster_id}-{at}-r{manifest.generation}.{manifest.revision}.tar"
@@ -94,7 +94,7 @@ def remove_old_backups(directory: Path, cluster_id: str, keep: int, now_s: float
         found = own.fullmatch(path.name)
         if found is not None:
             whole.append((int(found[1]), int(found[2]), path.name))
-        elif partial.fullmatch(path.name) and now_s - path.stat().st_mtime > STALE_S:
+        elif partial.fullmatch(path.name) and now_s - path.stat().st_mtime > PARTIAL_FILE_MAX_AGE_S:
             removed.append(path)
     surplus = sorted(whole)[: max(0, len(whole) - keep)]
     removed += [directory / name for _, _, name in surplus]

@@ -16,8 +16,8 @@ from quorate.files.paths import FileLocation, UnsafePath, locate_file, write_fil
 from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.problems import Refused, error
 
-CONTEXT_ENVIRONMENT: Final = "QUORATE_PROFILE"
-FILES: Final = ("client.pem", "client.key", "node-ca.pem", "profile.json")
+CONTEXT_ENV_VAR: Final = "QUORATE_PROFILE"
+CONTEXT_FILE_NAMES: Final = ("client.pem", "client.key", "node-ca.pem", "profile.json")
 
 
 class ClientContext(Value, frozen=True, kw_only=True):
@@ -52,18 +52,18 @@ def save_context(context: ClientContext) -> Path:
 def write_context(directory: Path, context: ClientContext) -> None:
     """Write a client context's certificates, key and settings to files that only their owner can read."""
     with _open_directory(directory, new=False) as (_, opened):
-        write_files(opened, context)
+        write_context_files(opened, context)
 
 
-def write_files(directory: int, context: ClientContext) -> None:
+def write_context_files(directory: int, context: ClientContext) -> None:
     """Write a client context's files into the directory with the file descriptor `directory`."""
     contents = (context.certificate.encode(), context.key.encode(), context.authority.encode(), encode(context))
-    for name, content in zip(FILES, contents, strict=True):
+    for name, content in zip(CONTEXT_FILE_NAMES, contents, strict=True):
         write_file(directory, name, content)
 
 
 @contextlib.contextmanager
-def new_directory(directory: Path) -> Iterator[int]:
+def create_context_directory(directory: Path) -> Iterator[int]:
     """Create a directory for a context and yield its descriptor. Remove it if the `with` block fails.
 
     Raises Refused if it already exists: another user could have prepared it in order to read the key.
@@ -77,7 +77,7 @@ def new_directory(directory: Path) -> Iterator[int]:
         try:
             yield opened
         except BaseException:
-            for name in FILES:
+            for name in CONTEXT_FILE_NAMES:
                 with contextlib.suppress(OSError):
                     os.unlink(name, dir_fd=opened)
             with contextlib.suppress(OSError):

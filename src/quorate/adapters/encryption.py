@@ -52,9 +52,9 @@ class Keyring:
         except CorruptData as problem:
             raise CannotDecrypt("it has no value") from problem
 
-    def derived_keys(self) -> list[bytes]:
+    def checkpoint_keys(self) -> list[bytes]:
         """Derive a checkpoint encryption key from each key; return them newest first. Raises CannotDecrypt."""
-        return [derive_key(key) for _, key in reversed(self._keys())]
+        return [derive_checkpoint_key(key) for _, key in reversed(self._keys())]
 
     def check(self) -> None:
         """Check that the keys can be read and used. Raises CannotDecrypt."""
@@ -82,12 +82,12 @@ def read_keyring_text(text: str) -> Keyring:
     return Keyring(text.encode)
 
 
-def new_key() -> bytes:
+def generate_key() -> bytes:
     """Generate a random AES key, and return it as a key file line: `NAME HEX`."""
     return f"{os.urandom(4).hex()} {os.urandom(KEY_BYTES).hex()}\n".encode()
 
 
-def pass_phrase_key(pass_phrase: str, form: ScryptParameters) -> str:
+def derive_passphrase_key(pass_phrase: str, form: ScryptParameters) -> str:
     """Derive a key from a passphrase with scrypt, as a keyring line. Raises CannotDecrypt.
 
     This takes about half a second and 128 MB. Archives with other scrypt parameters are rejected.
@@ -100,12 +100,12 @@ def pass_phrase_key(pass_phrase: str, form: ScryptParameters) -> str:
     return f"{PASS_PHRASE_KEY} {key.hex()}\n"
 
 
-def new_key_parameters() -> ScryptParameters:
+def new_scrypt_parameters() -> ScryptParameters:
     """Return scrypt parameters with a fresh salt, for deriving a key from a passphrase."""
     return ScryptParameters(salt=os.urandom(SALT_BYTES))
 
 
-def derive_key(secret: bytes) -> bytes:
+def derive_checkpoint_key(secret: bytes) -> bytes:
     """Derive the key that encrypts checkpoints from a keyring key, with HKDF."""
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF

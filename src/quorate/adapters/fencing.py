@@ -21,19 +21,19 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import fixed_environment
 from quorate.runtime.proxy import Proxy
 
-CLOUD_AGENTS: Final = frozenset(
+CLOUD_FENCE_AGENTS: Final = frozenset(
     f"fence_{one}" for one in ("aliyun", "aws", "azure_arm", "gce", "ibm_powervs", "ibm_vpc")
 )
 """Fence agents that get the proxy settings. Those of on-site devices must not depend on a proxy."""
-MAX_REPORTED_CHARACTERS: Final = 400
+MAX_REPORTED_OUTPUT_CHARS: Final = 400
 """Maximum number of trailing characters of an agent's output in a report."""
 MAX_OUTPUT_BYTES: Final = 1 << 16
 """Number of trailing bytes of an agent's output that are buffered.
 
-It is far higher than MAX_REPORTED_CHARACTERS, because passwords and empty lines are removed afterwards."""
+It is far higher than MAX_REPORTED_OUTPUT_CHARS, because passwords and empty lines are removed afterwards."""
 
 
-class InstalledAgents:
+class FenceAgentRunner:
     """Runs the fence agents in one directory."""
 
     def __init__(self, directory: str) -> None:
@@ -60,7 +60,7 @@ class InstalledAgents:
                 input=lines.encode(),
                 errors="in output",
                 environment=fixed_environment()
-                | (Proxy.from_environment().for_programs() if agent in CLOUD_AGENTS else {}),
+                | (Proxy.from_environment().for_programs() if agent in CLOUD_FENCE_AGENTS else {}),
                 is_urgent=True,
                 directory="/",
                 linger_s=timeout_s,  # a child of the agent may still be powering off the node
@@ -84,4 +84,4 @@ def output_tail(printed: bytes, inputs: Mapping[str, str]) -> str:
     """Return the tail of a fence agent's output as one line, masking its parameters, which may be secret."""
     values = [value for name, value in inputs.items() if name not in RESERVED]
     text = complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
-    return " ".join(SecretMask(secret_parts(values)).mask(text).split())[-MAX_REPORTED_CHARACTERS:]
+    return " ".join(SecretMask(secret_parts(values)).mask(text).split())[-MAX_REPORTED_OUTPUT_CHARS:]

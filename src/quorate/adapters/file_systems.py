@@ -28,7 +28,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.hidden_holders import processes, read_fdinfos, signal_user_namespaces
+from quorate.adapters.hidden_holders import iter_process_dirs, read_fdinfos, signal_user_namespaces
 from quorate.files.drbd import is_stopped_device
 from quorate.files.mounts import (
     Mount,
@@ -40,15 +40,15 @@ from quorate.files.mounts import (
 )
 from quorate.files.unmounting import unmount_all, with_submounts
 
-CAN_BE_SHUT_DOWN: Final = frozenset({"ext4", "xfs"})
-SHUTDOWN_MARKERS: Final = Path("/run/quorate/ended-file-systems")
+SHUTDOWN_CAPABLE_FS_TYPES: Final = frozenset({"ext4", "xfs"})
+SHUTDOWN_MARKER_DIRECTORY: Final = Path("/run/quorate/ended-file-systems")
 """Directory of marker files for the file systems that were shut down since their last mount."""
-IDLE_TIMEOUT_S: Final = 5.0
+IO_DRAIN_TIMEOUT_S: Final = 5.0
 """Seconds to wait for in-flight writes to reach the device after a shutdown."""
 KILL_GRACE_S: Final = 0.01
 """Seconds that killed programs get to exit before their file system is shut down."""
-RETRY_PAUSE_S: Final = 0.1
-UNMOUNT_TRIES: Final = 20
+UNMOUNT_RETRY_DELAY_S: Final = 0.1
+MAX_UNMOUNT_ATTEMPTS: Final = 20
 """Number of unmount attempts. Killed users of a mount may need a moment to exit."""
 
 _SHUT_DOWN: Final = 0x8004_587D
@@ -63,7 +63,7 @@ _NOSUID_NODEV_NOEXEC_NOATIME: Final = 0x1E
 
 
 @dataclass(frozen=True, slots=True)
-class Holder:
+class MountHolder:
     """A process that keeps a mount busy."""
 
     pid: int
@@ -81,7 +81,7 @@ class Holder:
                 os.close(handle)
 
 
-def real_path(device: str) -> str:
+def resolve_device_path(device: str) -> str:
     """Resolve symlinks such as /dev/disk/* to the kernel's device path. Leave network sources unchanged."""
     return device if is_network_source(device) else os.path.realpath(device)
 
@@ -134,7 +134,7 @@ def mount_detached(device: str, kind: str) -> int:
         os.close(settings)
 
 
-def has_failed(mount: Mount) -> bool:
+def has_file_system_failed(mount: Mount) -> bool:
     """Return True if the kernel has blocked writes after an error, although the mount is still read-write.
 
     Since Linux 6.15, ext4 shows this in its mount options. XFS just fails every access. Neither check waits for the
@@ -154,12 +154,12 @@ def has_failed(mount: Mount) -> bool:
     return False
 
 
-def shut_down(mount: Mount, *, flush: bool = False) -> None:
+def shut_down_file_system(mount: Mount, *, flush: bool = False) -> None:
     """Shut down an ext4 or XFS file system by ioctl, so that all further I/O fails. Raises OSError.
 
     With `flush`, write dirty data first.
     """
-    if mount.type not in CAN_BE_SHUT_DOWN:
+    if mount.type not in SHUTDOWN_CAPABLE_FS_TYPES:
         raise OSError(errno.ENOTSUP, f"the kernel cannot shut down {mount.type}")
     try:
         directory = os.open(mount.point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -167,21 +167,21 @@ def shut_down(mount: Mount, *, flush: bool = False) -> None:
         # After a shutdown, XFS fails to open directories on all mounts of the file system. And a single-file bind
         # mount, as containers use, is not a directory.
         others = mounts_of_device(mount.source, mount.device) if problem.errno in {errno.EIO, errno.ENOTDIR} else []
-        if not any(was_shut_down(other) or (other.type == "xfs" and has_failed(other)) for other in others):
+        if not any(was_shut_down(other) or (other.type == "xfs" and has_file_system_failed(other)) for other in others):
             raise
-        _record(mount)
+        _write_shutdown_marker(mount)
         return
     try:
         # After a concurrent unmount, this directory belongs to another file system, perhaps the root one.
         if os.fstat(directory).st_dev != mount.device:
             raise OSError(errno.ESTALE, f"another file system is mounted on {mount.point} now")
-        shut_down_at(directory, flush=flush)
+        shut_down_by_fd(directory, flush=flush)
     finally:
         os.close(directory)
-    _record(mount)
+    _write_shutdown_marker(mount)
 
 
-def shut_down_at(directory: int, *, flush: bool = False) -> None:
+def shut_down_by_fd(directory: int, *, flush: bool = False) -> None:
     """Shut down the ext4 or XFS file system of an open directory, so that all I/O fails. Raises OSError."""
     fcntl.ioctl(directory, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if flush else _WRITE_NOTHING))
 
@@ -223,17 +223,17 @@ def wait_until_idle(device: str, number: int) -> None:
         finally:
             os.close(opened)
     in_flight = description / "inflight"
-    deadline_s = time.monotonic() + IDLE_TIMEOUT_S
+    deadline_s = time.monotonic() + IO_DRAIN_TIMEOUT_S
     while in_flight.exists() and in_flight.read_text().split() != ["0", "0"]:
         if time.monotonic() >= deadline_s:
             raise OSError(errno.ETIMEDOUT, f"{device} still writes")
         time.sleep(0.001)
 
 
-def find_holders(mount: Mount) -> list[Holder]:
+def find_holders(mount: Mount) -> list[MountHolder]:
     """Return the processes that use exactly this mount."""
-    found = (process for process in processes() if _uses(process, mount.mount_id))
-    return [Holder(int(process.name), _program(process), mount.mount_id) for process in found]
+    found = (process for process in iter_process_dirs() if _uses(process, mount.mount_id))
+    return [MountHolder(int(process.name), _program(process), mount.mount_id) for process in found]
 
 
 def _program(process: Path) -> str:
@@ -260,14 +260,14 @@ def _uses(process: Path, mount_id: int) -> bool:
 # ---------------------------------------------------------------- lease expiry
 
 
-def _record_path(number: int) -> Path:
-    return SHUTDOWN_MARKERS / f"{os.major(number)}:{os.minor(number)}"
+def _shutdown_marker_path(number: int) -> Path:
+    return SHUTDOWN_MARKER_DIRECTORY / f"{os.major(number)}:{os.minor(number)}"
 
 
-def _record(mount: Mount) -> None:
+def _write_shutdown_marker(mount: Mount) -> None:
     """Record that this mount was shut down, because the kernel does not report it."""
-    SHUTDOWN_MARKERS.mkdir(mode=0o700, parents=True, exist_ok=True)
-    path = _record_path(mount.device)
+    SHUTDOWN_MARKER_DIRECTORY.mkdir(mode=0o700, parents=True, exist_ok=True)
+    path = _shutdown_marker_path(mount.device)
     previous = path.read_text().split() if path.exists() else []
     path.write_text(" ".join(sorted({*previous, str(mount.mount_id)})))
 
@@ -275,18 +275,18 @@ def _record(mount: Mount) -> None:
 def was_shut_down(mount: Mount) -> bool:
     """Return True if a marker file records that this mount's file system was shut down by ioctl."""
     with contextlib.suppress(FileNotFoundError):
-        return str(mount.mount_id) in _record_path(mount.device).read_text().split()
+        return str(mount.mount_id) in _shutdown_marker_path(mount.device).read_text().split()
     return False
 
 
 def clear_shutdown_markers(number: int) -> None:
     """Delete the marker files that record a shutdown of the device's file system. Call it before a mount."""
-    _record_path(number).unlink(missing_ok=True)
-    _proof_path(number).unlink(missing_ok=True)
+    _shutdown_marker_path(number).unlink(missing_ok=True)
+    _release_marker_path(number).unlink(missing_ok=True)
 
 
-def _proof_path(number: int) -> Path:
-    return SHUTDOWN_MARKERS / f"{os.major(number)}:{os.minor(number)}.ended"
+def _release_marker_path(number: int) -> Path:
+    return SHUTDOWN_MARKER_DIRECTORY / f"{os.major(number)}:{os.minor(number)}.ended"
 
 
 def force_release(device: str, number: int) -> int:
@@ -296,7 +296,7 @@ def force_release(device: str, number: int) -> int:
     """
     mounts = mounts_of_device(device, number)
     # The marker is void if the file system was mounted again after it was written.
-    if _proof_path(number).exists() and all(was_shut_down(mount) for mount in mounts):
+    if _release_marker_path(number).exists() and all(was_shut_down(mount) for mount in mounts):
         return -1
     child = os.fork()
     if child == 0:
@@ -319,7 +319,7 @@ def force_release_network(source: str) -> int:
                 _kill_and_unmount(mounts_of_source(source), force=True)  # the server may be unresponsive
                 if not mounts_of_source(source):
                     signal_user_namespaces(source, 0, signal.SIGKILL)
-            time.sleep(RETRY_PAUSE_S)
+            time.sleep(UNMOUNT_RETRY_DELAY_S)
         finally:
             os._exit(1)
     return os.pidfd_open(child)
@@ -335,10 +335,10 @@ def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
 def _unmount_later(mounts: list[Mount]) -> None:
     """Retry the unmounts in a forked child. The child returns too, so the caller must exit right afterwards."""
     if os.fork() == 0:
-        for _ in range(UNMOUNT_TRIES):
+        for _ in range(MAX_UNMOUNT_ATTEMPTS):
             if not unmount_all([mount for mount in all_mounts() if _identity(mount) in map(_identity, mounts)]):
                 return
-            time.sleep(RETRY_PAUSE_S)
+            time.sleep(UNMOUNT_RETRY_DELAY_S)
 
 
 def _identity(mount: Mount) -> tuple[int, int]:
@@ -353,8 +353,8 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
             os.closerange(0, os.sysconf("SC_OPEN_MAX"))
             time.sleep(KILL_GRACE_S)
             for mount in mounts:
-                if mount.type in CAN_BE_SHUT_DOWN:
-                    shut_down(mount)
+                if mount.type in SHUTDOWN_CAPABLE_FS_TYPES:
+                    shut_down_file_system(mount)
                 else:  # unmounting writes, but the group starts elsewhere only after the release
                     _kill_and_unmount([mount])
             # On Linux 6.1, unmounting ext4 writes the superblock even after a shutdown. So unmount before creating the
@@ -363,13 +363,13 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
             if len(with_submounts(left)) == len(left):
                 unmount_all([mount for mount in left if _identity(mount) in map(_identity, mounts)])
             flush_device(device, number)
-            if is_released(device) or (mounts and all(mount.type in CAN_BE_SHUT_DOWN for mount in mounts)):
-                SHUTDOWN_MARKERS.mkdir(mode=0o700, parents=True, exist_ok=True)
-                _proof_path(number).touch()
+            if is_released(device) or (mounts and all(mount.type in SHUTDOWN_CAPABLE_FS_TYPES for mount in mounts)):
+                SHUTDOWN_MARKER_DIRECTORY.mkdir(mode=0o700, parents=True, exist_ok=True)
+                _release_marker_path(number).touch()
                 _unmount_later(mounts)  # nobody waits for programs that still use a mount
                 os._exit(0)
             if not mounts_of_device(device, number):  # only mounts in other namespaces are left
                 signal_user_namespaces(device, number, signal.SIGKILL)
-        time.sleep(RETRY_PAUSE_S)
+        time.sleep(UNMOUNT_RETRY_DELAY_S)
     finally:  # on any error too, or this child would continue as a second sentinel
         os._exit(1)

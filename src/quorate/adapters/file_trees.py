@@ -2,7 +2,7 @@
 
 The value holds each file's content, mode, owner and xattrs, and each symlink's target. Files are replaced atomically
 (write, fsync, rename), and files that are not in the value are removed. If a file changes while it is read, the whole
-read must be retried (`TreeChanging`). Devices, sockets and FIFOs are ignored.
+read must be retried (`TreeModifiedError`). Devices, sockets and FIFOs are ignored.
 
 The owner of a tree can swap its directories for symlinks at any time, and root must not follow them. So every directory
 is opened relative to its parent's descriptor, and every change goes through a descriptor. The owner can also create
@@ -23,11 +23,11 @@ from quorate.files.paths import UnsafePath, locate_file, open_regular
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB, FileEntry, FileTree
 from quorate.model.base import LocalValue
 
-MAX_DEPTH: Final = 100
+MAX_TREE_DEPTH: Final = 100
 """Maximum depth of a tree. It is limited because every ancestor directory stays open."""
-ENTRY_BYTES: Final = 512
+ENTRY_OVERHEAD_BYTES: Final = 512
 """Bytes charged for each file, directory and symlink, in addition to its content."""
-MAX_ATTRIBUTES_BYTES: Final = 64 << 10
+MAX_XATTR_BYTES: Final = 64 << 10
 """Maximum size of one file's extended attributes. Most file systems allow 4 KiB."""
 
 _NEW: Final = "new"
@@ -46,11 +46,11 @@ class TreeTooLarge(Exception):
         self.size_bytes = size_bytes
 
 
-class TreeChanging(Exception):
+class TreeModifiedError(Exception):
     """Raised if a file changed while it was read. Retry later."""
 
 
-class _Found(LocalValue):
+class _TreeEntry(LocalValue):
     """A file, directory or symlink called `name` in the open directory `directory`.
 
     For a directory, `opened` is its own descriptor.
@@ -66,7 +66,7 @@ class _Found(LocalValue):
 def tree_metadata(root: Path) -> tuple[tuple[str, int, int, int, int, int], ...]:
     """Return path, times, size, inode and mode of every entry, for change detection.
 
-    Raises OSError, TreeTooLarge, TreeChanging.
+    Raises OSError, TreeTooLarge, TreeModifiedError.
     """
     found = []
     for each in _walk_tree(root):
@@ -77,10 +77,10 @@ def tree_metadata(root: Path) -> tuple[tuple[str, int, int, int, int, int], ...]
 
 
 def read_tree(root: Path, limit_bytes: int) -> FileTree:
-    """Return the whole tree below `root`. Raises OSError, TreeTooLarge, TreeChanging."""
+    """Return the whole tree below `root`. Raises OSError, TreeTooLarge, TreeModifiedError."""
     entries, total = list[FileEntry](), 0
     for found in _walk_tree(root):
-        total += ENTRY_BYTES + (found.status.st_size if stat.S_ISREG(found.status.st_mode) else 0)
+        total += ENTRY_OVERHEAD_BYTES + (found.status.st_size if stat.S_ISREG(found.status.st_mode) else 0)
         if total <= limit_bytes:
             entries.append(_read(found))
             total += sum(map(len, entries[-1].attributes.values()))
@@ -89,7 +89,7 @@ def read_tree(root: Path, limit_bytes: int) -> FileTree:
     return FileTree(entries=tuple(entries))
 
 
-def _walk_tree(root: Path) -> Iterator[_Found]:
+def _walk_tree(root: Path) -> Iterator[_TreeEntry]:
     """Yield `root` and all entries below it, sorted by path. Yield nothing if `root` does not exist."""
     with contextlib.ExitStack() as stack:
         try:
@@ -104,17 +104,17 @@ class _Walk:
         self._left_bytes = MAX_CHECKPOINT_KIB << 10
         """Remaining byte budget for names and paths."""
 
-    def walk(self, directory: int, name: str, path: str, depth: int) -> Iterator[_Found]:
+    def walk(self, directory: int, name: str, path: str, depth: int) -> Iterator[_TreeEntry]:
         status = _stat_entry(directory, name)
         if status is None:
             return
         if stat.S_ISREG(status.st_mode) or stat.S_ISLNK(status.st_mode):
-            yield _Found(path, directory, name, status)
+            yield _TreeEntry(path, directory, name, status)
         if not stat.S_ISDIR(status.st_mode):
             return
         opened = _open_directory(directory, name, depth)
         try:
-            yield _Found(path, directory, name, os.fstat(opened), opened)
+            yield _TreeEntry(path, directory, name, os.fstat(opened), opened)
             for below in self._sorted(opened, path):
                 yield from self.walk(opened, below, f"{path}/{below}" if path else below, depth + 1)
         finally:
@@ -123,7 +123,7 @@ class _Walk:
     def _sorted(self, opened: int, path: str) -> list[str]:
         found = []
         for name in _names(opened):
-            self._left_bytes -= ENTRY_BYTES + len(path) + len(name)
+            self._left_bytes -= ENTRY_OVERHEAD_BYTES + len(path) + len(name)
             if self._left_bytes < 0:
                 raise TreeTooLarge(
                     f"the directory has more files than a checkpoint of {MAX_CHECKPOINT_KIB} KiB can hold"
@@ -134,12 +134,12 @@ class _Walk:
 
 
 def _open_directory(directory: int, name: str, depth: int = 0) -> int:
-    if depth > MAX_DEPTH:
-        raise TreeTooLarge(f"the directory has more than {MAX_DEPTH} levels of subdirectories")
+    if depth > MAX_TREE_DEPTH:
+        raise TreeTooLarge(f"the directory has more than {MAX_TREE_DEPTH} levels of subdirectories")
     try:
         return os.open(name, _DIRECTORY, dir_fd=directory)
     except (FileNotFoundError, NotADirectoryError) as problem:
-        raise TreeChanging(f"{name} was replaced while it was read: it is not a directory any more") from problem
+        raise TreeModifiedError(f"{name} was replaced while it was read: it is not a directory any more") from problem
 
 
 def _names(opened: int) -> Iterator[str]:
@@ -152,7 +152,7 @@ def _is_temporary(name: str) -> bool:
     return name.startswith(".quorate-") and name.endswith(".partial")
 
 
-def _read(found: _Found) -> FileEntry:
+def _read(found: _TreeEntry) -> FileEntry:
     path, status = found.path, found.status
     if stat.S_ISLNK(status.st_mode):
         target = os.readlink(found.name, dir_fd=found.directory)
@@ -162,12 +162,12 @@ def _read(found: _Found) -> FileEntry:
     try:
         descriptor = open_regular(found.directory, found.name, os.O_RDONLY)
     except (FileNotFoundError, UnsafePath) as problem:
-        raise TreeChanging(f"{path} was replaced while it was read: it is not a file any more") from problem
+        raise TreeModifiedError(f"{path} was replaced while it was read: it is not a file any more") from problem
     with os.fdopen(descriptor, "rb") as file:
         content = file.read(status.st_size + 1)
         after = os.fstat(descriptor)
         if (after.st_mtime_ns, after.st_size, after.st_ino) != (status.st_mtime_ns, len(content), status.st_ino):
-            raise TreeChanging(f"{path} changes while it is read")
+            raise TreeModifiedError(f"{path} changes while it is read")
         return _make_entry(path, descriptor, after, content)
 
 
@@ -177,8 +177,8 @@ def _make_entry(path: str, descriptor: int, status: os.stat_result, content: byt
         for each in sorted(os.listxattr(descriptor)):
             attributes[each] = os.getxattr(descriptor, each)
             size += len(attributes[each])
-            if size > MAX_ATTRIBUTES_BYTES:
-                raise TreeTooLarge(f"{path} has more than {MAX_ATTRIBUTES_BYTES} bytes of extended attributes")
+            if size > MAX_XATTR_BYTES:
+                raise TreeTooLarge(f"{path} has more than {MAX_XATTR_BYTES} bytes of extended attributes")
     return FileEntry(
         path=path,
         kind="folder" if stat.S_ISDIR(status.st_mode) else "file",
@@ -193,7 +193,7 @@ def _make_entry(path: str, descriptor: int, status: os.stat_result, content: byt
 def write_tree(root: Path, tree: FileTree) -> None:
     """Make the files below `root` match the tree.
 
-    Raises OSError, TreeChanging. Idempotent: after an error, call it again.
+    Raises OSError, TreeModifiedError. Idempotent: after an error, call it again.
     """
     below: dict[str, dict[str, FileEntry]] = {}
     for entry in tree.entries:
@@ -280,7 +280,7 @@ def _put_file(directory: int, name: str, entry: FileEntry) -> None:
 
 @contextlib.contextmanager
 def _private_directory(directory: int) -> Iterator[int]:
-    """Create and open a private temporary directory inside `directory`. Raises OSError, TreeChanging.
+    """Create and open a private temporary directory inside `directory`. Raises OSError, TreeModifiedError.
 
     New files are staged there. Otherwise the owner of `directory` could move a new symlink away while root still owns
     it, and root would later follow it.
@@ -292,7 +292,7 @@ def _private_directory(directory: int) -> Iterator[int]:
         try:
             status = os.fstat(opened)
             if status.st_uid != os.geteuid() or stat.S_IMODE(status.st_mode) & 0o077:
-                raise TreeChanging(f"the directory {name} was replaced while files were written to it")
+                raise TreeModifiedError(f"the directory {name} was replaced while files were written to it")
             yield opened
         finally:
             with contextlib.suppress(OSError):

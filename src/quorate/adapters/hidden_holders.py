@@ -25,17 +25,17 @@ from quorate.files.mounts import is_network_source, mounts_of_device, mounts_of_
 
 _NS_GET_USERNS: Final = 0xB701
 _NS_GET_OWNER_UID: Final = 0xB704
-IN_SOCKET: Final = "may have one of its files in a socket"
-IN_MEMORY: Final = "has one of its files in memory"
-RECEIVE_S: Final = 1.0
+REASON_FD_IN_SOCKET: Final = "may have one of its files in a socket"
+REASON_FILE_MAPPED: Final = "has one of its files in memory"
+FD_RECEIVE_GRACE_S: Final = 1.0
 """Seconds within which a normal program receives a file descriptor that was passed to it."""
-SAMPLES: Final = 50
+FD_QUEUE_SAMPLE_COUNT: Final = 50
 UID_MIN: Final = 1000
 """The lowest UID of a regular user: the default of UID_MIN in login.defs(5)."""
 _FILES_IN_SOCKET: Final = re.compile(rb"^scm_fds:\s*[1-9]", re.MULTILINE)
 
 
-def processes() -> Iterator[Path]:
+def iter_process_dirs() -> Iterator[Path]:
     """Iterate over the /proc directories of all processes."""
     return (entry for entry in Path("/proc").iterdir() if entry.name.isdigit())
 
@@ -47,7 +47,7 @@ def signal_user_namespaces(source: str, number: int, signal_number: int) -> list
     ignored for a network file system. Root's namespaces are skipped, because they belong to system services.
     """
     named = []
-    for process in processes():
+    for process in iter_process_dirs():
         with contextlib.suppress(OSError):  # the process has exited
             handle = os.pidfd_open(int(process.name))  # first, to guard against PID reuse
             try:
@@ -59,31 +59,36 @@ def signal_user_namespaces(source: str, number: int, signal_number: int) -> list
     return named
 
 
-def list_suspects(source: str, number: int) -> list[str]:
+def list_suspected_holders(source: str, number: int) -> list[str]:
     """Describe each process that may keep the file system busy, and why. Confirmed holders come first."""
     named = []
-    for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == IN_SOCKET):
+    for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == REASON_FD_IN_SOCKET):
         with contextlib.suppress(OSError):  # the process has exited
             named.append(f"{_describe(process)} {reason}")
     return named
 
 
-def kill_user_suspects(source: str, number: int) -> list[str]:
+def kill_unprivileged_holders(source: str, number: int) -> list[str]:
     """Kill unprivileged processes that keep the file system busy by mmap or a queued fd. Return their names.
 
     A file descriptor queued in a Unix socket is a reason only if it stays there and no other holder is known. System
     services are never killed for it, because anybody can send them one.
     """
     found, named = _suspects(source, number), list[str]()
-    chosen = IN_SOCKET if set(found.values()) == {IN_SOCKET} else IN_MEMORY
-    for _ in range(SAMPLES if chosen == IN_SOCKET else 0):
-        time.sleep(RECEIVE_S / SAMPLES)
-        found = {one: chosen for one in found if _is_regular_user(one) and _suspicion(one, source, number) == chosen}
+    chosen = REASON_FD_IN_SOCKET if set(found.values()) == {REASON_FD_IN_SOCKET} else REASON_FILE_MAPPED
+    for _ in range(FD_QUEUE_SAMPLE_COUNT if chosen == REASON_FD_IN_SOCKET else 0):
+        time.sleep(FD_RECEIVE_GRACE_S / FD_QUEUE_SAMPLE_COUNT)
+        found = {
+            one: chosen for one in found if _is_regular_user(one) and _holding_reason(one, source, number) == chosen
+        }
     for process in found:
         with contextlib.suppress(OSError):
             handle = os.pidfd_open(int(process.name))
             try:
-                if process.stat().st_uid not in {0, os.geteuid()} and _suspicion(process, source, number) == chosen:
+                if (
+                    process.stat().st_uid not in {0, os.geteuid()}
+                    and _holding_reason(process, source, number) == chosen
+                ):
                     named.append(f"{_describe(process)} {chosen}")
                     signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
             finally:
@@ -109,19 +114,19 @@ def _is_regular_user(process: Path) -> bool:
 
 
 def _suspects(source: str, number: int) -> dict[Path, str]:
-    return {process: reason for process in processes() if (reason := _suspicion(process, source, number))}
+    return {process: reason for process in iter_process_dirs() if (reason := _holding_reason(process, source, number))}
 
 
-def _suspicion(process: Path, source: str, number: int) -> str:
+def _holding_reason(process: Path, source: str, number: int) -> str:
     with contextlib.suppress(OSError):  # the process has exited
         is_elsewhere = (process / "ns/mnt").readlink() != Path("/proc/self/ns/mnt").readlink()
         if is_elsewhere and not _has_mount(Path("/proc/self"), source, number) and _has_mount(process, source, number):
             return "has it in another mount namespace"
         mapping = rb"(?m)^\S+ \S+ \S+ %02x:%02x " % (os.major(number), os.minor(number))
         if number and re.search(mapping, (process / "maps").read_bytes()):
-            return IN_MEMORY
+            return REASON_FILE_MAPPED
         if any(map(_FILES_IN_SOCKET.search, read_fdinfos(process))):
-            return IN_SOCKET
+            return REASON_FD_IN_SOCKET
     return ""
 
 

@@ -11,7 +11,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 from quorate.runtime.overriding import override
 
 
-class TimedProtocol(H11Protocol):
+class RequestTimeoutProtocol(H11Protocol):
     """Adds a timeout for receiving a request. uvicorn waits for headers and body indefinitely."""
 
     request_limit_s = 20.0

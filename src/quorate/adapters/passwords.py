@@ -13,15 +13,19 @@ from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 
 SALT_BYTES: Final = 16
 HASH_BYTES: Final = 32
-ITERATIONS: Final = 2
-MEMORY_KIB: Final = 19 * 1024
+ARGON2_ITERATIONS: Final = 2
+ARGON2_MEMORY_KIB: Final = 19 * 1024
 """The minimum parameters that OWASP recommends."""
 
 
 def hash_password(password: str) -> str:
     """Return the hash of a password with its salt and parameters, in the PHC string format."""
     kind = Argon2id(
-        salt=os.urandom(SALT_BYTES), length=HASH_BYTES, iterations=ITERATIONS, lanes=1, memory_cost=MEMORY_KIB
+        salt=os.urandom(SALT_BYTES),
+        length=HASH_BYTES,
+        iterations=ARGON2_ITERATIONS,
+        lanes=1,
+        memory_cost=ARGON2_MEMORY_KIB,
     )
     return kind.derive_phc_encoded(password.encode())
 

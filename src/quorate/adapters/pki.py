@@ -5,7 +5,7 @@ separate because etcd accepts every certificate from its CA. Certificates carry 
 nodes and users by their public keys (`control.execution.access`). A replicated resource has its own CA, which grants no
 access to the cluster (decision 0225).
 
-Certificates and keys (EC P-256) are passed as PEM bytes, and `write_files` stores them. `quorate.split_pem_bundle`
+Certificates and keys (EC P-256) are passed as PEM bytes, and `write_pem_files` stores them. `quorate.split_pem_bundle`
 parses certificates.
 """
 
@@ -29,11 +29,11 @@ from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue
 from quorate.model.security.shared_keys import split_pem_bundle
 
-CA_DAYS: Final = 20 * 365
-NODE_DAYS: Final = 10 * 365
-CLUSTER_DAYS: Final = 800
+CA_VALIDITY_DAYS: Final = 20 * 365
+NODE_CERT_VALIDITY_DAYS: Final = 10 * 365
+CLUSTER_CERT_VALIDITY_DAYS: Final = 800
 """Some browsers accept no server certificate that is valid for more than 825 days."""
-BACKDATED_HOURS: Final = 24
+CERT_BACKDATE_HOURS: Final = 24
 """Hours by which new certificates are backdated, to allow for clock skew."""
 UNLIMITED_VALIDITY: Final = (
     dt.datetime(1970, 1, 1, tzinfo=dt.UTC),
@@ -41,7 +41,7 @@ UNLIMITED_VALIDITY: Final = (
 )
 """Unlimited validity for resource certificates (RFC 5280 §4.1.2.5), so that a wrong clock cannot stop replication."""
 
-NODE_UNIT, WITNESS_UNIT, USER_UNIT, CLUSTER_UNIT = "node", "witness", "user", "cluster"
+NODE_OU, WITNESS_OU, USER_OU, CLUSTER_OU = "node", "witness", "user", "cluster"
 """Organizational units (OU) in certificates. They are informational only."""
 
 _Validity = tuple[dt.datetime, dt.datetime]
@@ -60,7 +60,7 @@ class CertificateAndKey(LocalValue):
 
 def create_ca(common_name: str) -> CertificateAndKey:
     """Create a self-signed CA that cannot sign intermediate CAs."""
-    return _self_sign(ec.generate_private_key(ec.SECP256R1()), common_name, _for_days(CA_DAYS))
+    return _self_sign(ec.generate_private_key(ec.SECP256R1()), common_name, _for_days(CA_VALIDITY_DAYS))
 
 
 def derive_ca(seed: bytes, common_name: str) -> CertificateAndKey:
@@ -115,7 +115,7 @@ def select_signing_ca(ca_bundle: str, key: bytes) -> CertificateAndKey:
     certificate can be missing.
     """
     for certificate in split_pem_bundle(ca_bundle):
-        if matches_key(certificate.encode(), key):
+        if certificate_matches_key(certificate.encode(), key):
             return CertificateAndKey(certificate.encode(), key)
     raise ValueError("no CA has this key")
 
@@ -139,8 +139,8 @@ def csr_key_hash(request: bytes) -> str:
     return digest.finalize().hex()
 
 
-def sign_node(
-    ca: CertificateAndKey, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_UNIT
+def issue_node_certificate(
+    ca: CertificateAndKey, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_OU
 ) -> bytes:
     """Issue a node's certificate for `host_names` (IP addresses and DNS names). Raises InvalidCsr.
 
@@ -154,17 +154,19 @@ def sign_node(
     # etcd 3.4 treats a client certificate's CN as an etcd user, and logs a warning for every request through its
     # gateway. So the node name goes into another attribute (and the SANs).
     subject = _subject(unit, NameOID.PSEUDONYM, common_name)
-    return _sign_leaf(ca, public, subject, _for_days(NODE_DAYS), usage, alternatives)
+    return _sign_leaf(ca, public, subject, _for_days(NODE_CERT_VALIDITY_DAYS), usage, alternatives)
 
 
-def sign_cluster(ca: CertificateAndKey, key: bytes, host_names: Iterable[str]) -> bytes:
+def issue_cluster_certificate(ca: CertificateAndKey, key: bytes, host_names: Iterable[str]) -> bytes:
     """Issue the server certificate for the cluster's virtual IP, valid for `host_names`.
 
     It does not allow client authentication, so etcd does not accept it.
     """
-    usage, subject = [ExtendedKeyUsageOID.SERVER_AUTH], _subject(CLUSTER_UNIT, NameOID.PSEUDONYM, "cluster")
+    usage, subject = [ExtendedKeyUsageOID.SERVER_AUTH], _subject(CLUSTER_OU, NameOID.PSEUDONYM, "cluster")
     alternatives = x509.SubjectAlternativeName([_general_name(host_name) for host_name in host_names])
-    return _sign_leaf(ca, _load_key(key).public_key(), subject, _for_days(CLUSTER_DAYS), usage, alternatives)
+    return _sign_leaf(
+        ca, _load_key(key).public_key(), subject, _for_days(CLUSTER_CERT_VALIDITY_DAYS), usage, alternatives
+    )
 
 
 def is_key_pair(certificate: bytes, key: bytes) -> bool:
@@ -180,14 +182,14 @@ def is_key_pair(certificate: bytes, key: bytes) -> bool:
     return public.public_bytes(*form) == private.public_key().public_bytes(*form)
 
 
-def sign_user(ca: CertificateAndKey, request: bytes, common_name: str, expires_s: int) -> bytes:
+def issue_user_certificate(ca: CertificateAndKey, request: bytes, common_name: str, expires_s: int) -> bytes:
     """Issue a user's client certificate for the API. Raises InvalidCsr."""
     valid, usage = _until(dt.datetime.fromtimestamp(expires_s, dt.UTC)), [ExtendedKeyUsageOID.CLIENT_AUTH]
-    subject = _subject(USER_UNIT, NameOID.COMMON_NAME, common_name)
+    subject = _subject(USER_OU, NameOID.COMMON_NAME, common_name)
     return _sign_leaf(ca, _requested_key(request), subject, valid, usage, None)
 
 
-def matches_key(certificate: bytes, key: bytes) -> bool:
+def certificate_matches_key(certificate: bytes, key: bytes) -> bool:
     """Return True if the certificate parses and matches the EC private key."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
@@ -198,7 +200,7 @@ def matches_key(certificate: bytes, key: bytes) -> bool:
     return _public_bytes(public) == _public_bytes(_load_key(key).public_key())
 
 
-def write_files(directory: Path, contents: Mapping[str, bytes]) -> None:
+def write_pem_files(directory: Path, contents: Mapping[str, bytes]) -> None:
     """Write certificates and keys into `directory`, creating it, and fsync them. Keys get mode 0600."""
     create_directory(directory, 0o700)
     for name, content in contents.items():
@@ -230,7 +232,7 @@ def _for_days(days: int) -> _Validity:
 
 
 def _until(end: dt.datetime) -> _Validity:
-    return dt.datetime.now(dt.UTC) - dt.timedelta(hours=BACKDATED_HOURS), end
+    return dt.datetime.now(dt.UTC) - dt.timedelta(hours=CERT_BACKDATE_HOURS), end
 
 
 def _subject(unit: str, attribute: x509.ObjectIdentifier, name: str) -> x509.Name:

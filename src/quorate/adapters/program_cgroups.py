@@ -8,7 +8,7 @@ In cgroup v2, a cgroup with processes cannot have limited children. So `node.sen
 resource hosts into the leaf `hosts`, and the programs' cgroups are its siblings.
 
 See the kernel's Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/{pids,memory}.rst. Standard library only: the
-sentinel loads this module for `HOSTS`.
+sentinel loads this module for `RESOURCE_HOSTS_CGROUP`.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, Protocol
 
-ROOT: Final = Path("/sys/fs/cgroup")
-HOSTS: Final = "hosts"
+CGROUP_ROOT: Final = Path("/sys/fs/cgroup")
+RESOURCE_HOSTS_CGROUP: Final = "hosts"
 """Name of the cgroup that contains the resource hosts (cgroup v2)."""
 MIB: Final = 1 << 20
 
@@ -34,7 +34,7 @@ class LimitsUnavailable(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
+class CgroupLimits:
     """A program's maximum process count and memory. 0 means unlimited."""
 
     processes: int = 0
@@ -42,14 +42,14 @@ class Limits:
 
 
 @dataclass(frozen=True, slots=True)
-class LimitCounts:
+class LimitHitCounts:
     """How often a program has hit its limits: refused forks and OOM kills."""
 
     refused: int = 0
     killed: int = 0
 
 
-class Controllers(Protocol):
+class CgroupControllers(Protocol):
     """The cgroup controllers of this machine, in cgroup v1 or v2."""
 
     def parent(self, controller: Controller) -> Path:
@@ -74,7 +74,7 @@ class CgroupV2:
 
     def parent(self, controller: Controller) -> Path:
         """Return the parent of this process's cgroup. Raises LimitsUnavailable."""
-        if self._own.name != HOSTS:
+        if self._own.name != RESOURCE_HOSTS_CGROUP:
             raise LimitsUnavailable(f"the cgroup {self._own} is not delegated to this node")
         if controller not in (self._own.parent / "cgroup.subtree_control").read_text().split():
             raise LimitsUnavailable(f"the cgroup {self._own.parent} does not have the controller {controller}")
@@ -126,11 +126,11 @@ class CgroupV1:
 class ProgramCgroup:
     """The cgroups that limit one program."""
 
-    def __init__(self, controllers: Controllers, names: Iterator[str], limits: Limits) -> None:
+    def __init__(self, controllers: CgroupControllers, names: Iterator[str], limits: CgroupLimits) -> None:
         """Create the cgroups with the first free name in `names`. Raises LimitsUnavailable."""
         self._controllers = controllers
         wanted: dict[Controller, int] = {"pids": limits.processes, "memory": limits.memory_mib * MIB}
-        self._last = LimitCounts()
+        self._last = LimitHitCounts()
         self._directories: dict[Controller, Path] = {}
         try:
             parents = {controller: controllers.parent(controller) for controller, maximum in wanted.items() if maximum}
@@ -151,13 +151,13 @@ class ProgramCgroup:
         """The `cgroup.procs` files to which a process writes 0 to join."""
         return tuple(str(directory / "cgroup.procs") for directory in dict.fromkeys(self._directories.values()))
 
-    def limit_counts(self) -> LimitCounts:
+    def limit_counts(self) -> LimitHitCounts:
         """Return how often the limits were hit. After `remove`, return the final counts."""
         if not self._directories:
             return self._last
         pids, memory = self._directories.get("pids"), self._directories.get("memory")
         with contextlib.suppress(OSError):
-            self._last = LimitCounts(
+            self._last = LimitHitCounts(
                 _count(pids / "pids.events", "max") if pids is not None else 0,
                 self._controllers.oom_kills(memory) if memory is not None else 0,
             )
@@ -173,12 +173,12 @@ class ProgramCgroup:
 
 
 @functools.cache
-def initial_controllers() -> Controllers:
+def initial_controllers() -> CgroupControllers:
     """Return the cached result of `find_controllers`, from before this process joined another cgroup."""
     return find_controllers()
 
 
-def find_controllers(root: Path = ROOT, own: Path = Path("/proc/self/cgroup")) -> Controllers:
+def find_controllers(root: Path = CGROUP_ROOT, own: Path = Path("/proc/self/cgroup")) -> CgroupControllers:
     """Detect whether this machine limits programs with cgroup v1 or v2, and return its controllers."""
     groups: dict[str, str] = {}
     for line in own.read_text().splitlines():

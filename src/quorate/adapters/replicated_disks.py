@@ -19,14 +19,14 @@ import time
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.hidden_holders import processes
+from quorate.adapters.hidden_holders import iter_process_dirs
 from quorate.files import drbd
 
-PROGRAM_TIMEOUT_S: Final = 10.0
-IDLE_TIMEOUT_S: Final = 5.0
+DRBDSETUP_TIMEOUT_S: Final = 10.0
+IO_DRAIN_TIMEOUT_S: Final = 5.0
 """Seconds to wait for in-flight I/O. An abandoned request can still change the disk or memory."""
-CHECK_INTERVAL_S: Final = 0.01
-RETRY_PAUSE_S: Final = 0.1
+IO_DRAIN_POLL_INTERVAL_S: Final = 0.01
+TAKE_DOWN_RETRY_DELAY_S: Final = 0.1
 
 
 def take_down_in_child(minor: int) -> int:
@@ -38,15 +38,15 @@ def take_down_in_child(minor: int) -> int:
         try:
             os.closerange(0, os.sysconf("SC_OPEN_MAX"))  # if the disk hangs, this process must not keep the sockets
             with contextlib.suppress(OSError):
-                take_down(minor)
+                take_down_drbd_device(minor)
                 os._exit(0)
-            time.sleep(RETRY_PAUSE_S)
+            time.sleep(TAKE_DOWN_RETRY_DELAY_S)
         finally:  # otherwise this child would continue as a second sentinel
             os._exit(1)
     return os.pidfd_open(child)
 
 
-def take_down(minor: int) -> None:
+def take_down_drbd_device(minor: int) -> None:
     """Take a DRBD device down. If it is busy, kill its users and fail all further I/O. Raises OSError.
 
     A busy device stays in the kernel, diskless. Call this again when it is free.
@@ -85,7 +85,7 @@ def _drbdsetup(*arguments: str) -> str:
         pid = os.posix_spawn(drbd.SETUP, (drbd.SETUP, *arguments), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
         with os.fdopen(os.pidfd_open(pid), "rb") as handle, selectors.DefaultSelector() as end:
             end.register(handle, selectors.EVENT_READ)
-            if not end.select(PROGRAM_TIMEOUT_S):
+            if not end.select(DRBDSETUP_TIMEOUT_S):
                 signal.pidfd_send_signal(handle.fileno(), signal.SIGKILL)  # noqa: TID251 - an own child
         status = os.waitpid(pid, 0)[1]  # no timeout: a late command could take down the next device
         output.seek(0)
@@ -93,14 +93,14 @@ def _drbdsetup(*arguments: str) -> str:
 
 
 def _wait_until_idle(minor: int) -> None:
-    deadline_s = time.monotonic() + IDLE_TIMEOUT_S
+    deadline_s = time.monotonic() + IO_DRAIN_TIMEOUT_S
     while (status := drbd.read_status(minor)) and status.local_requests and time.monotonic() < deadline_s:
-        time.sleep(CHECK_INTERVAL_S)
+        time.sleep(IO_DRAIN_POLL_INTERVAL_S)
 
 
 def _kill_users(number: int) -> None:
     """Kill each process that has the device or one of its files open, in any mount namespace."""
-    for process in processes():
+    for process in iter_process_dirs():
         if int(process.name) in {1, os.getpid()}:
             continue
         with contextlib.suppress(OSError):  # the process has exited

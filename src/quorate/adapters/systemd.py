@@ -18,7 +18,7 @@ from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import tool_environment
 
-RUNNING: Final = Path("/run/systemd/system")
+SYSTEMD_RUNTIME_DIRECTORY: Final = Path("/run/systemd/system")
 """This directory exists only if the machine was booted with systemd (sd_booted(3))."""
 KILL_INTERVAL_S: Final = 0.02
 RESPONSE_TIMEOUT_S: Final = 30.0
@@ -26,7 +26,7 @@ RESPONSE_TIMEOUT_S: Final = 30.0
 RELOAD_TIMEOUT_S: Final = 180.0
 JOB_TIMEOUT_S: Final = 86_400.0
 """Last-resort timeout for a start or stop job. The unit's or resource's timeout normally comes first."""
-RETRY_S: Final = 0.05
+RETRY_INTERVAL_S: Final = 0.05
 
 _STOP_COMMANDS: Final = ("ExecStop", "ExecStopPost")
 _STATE: Final = (
@@ -85,13 +85,13 @@ class UnitStatus(LocalValue):
         return self.active not in {"inactive", "failed"} or self.has_job
 
 
-def is_running() -> bool:
+def is_booted_with_systemd() -> bool:
     """Return True if the machine was booted with systemd."""
-    return RUNNING.is_dir()
+    return SYSTEMD_RUNTIME_DIRECTORY.is_dir()
 
 
-async def show(unit: str, *properties: str) -> dict[str, str]:
-    """Return unit properties from `systemctl show`. Multiple values are joined by newlines.
+async def show_unit_properties(unit: str, *properties: str) -> dict[str, str]:
+    """Return unit properties from `systemctl show_unit_properties`. Multiple values are joined by newlines.
 
     Raises SystemdFailed.
     """
@@ -108,14 +108,14 @@ async def show(unit: str, *properties: str) -> dict[str, str]:
 
 async def unit_status(unit: str) -> UnitStatus:
     """Return the state of a unit. Raises SystemdFailed."""
-    return _status(unit, await show(unit, *_STATE, *_STOP_COMMANDS))
+    return _status(unit, await show_unit_properties(unit, *_STATE, *_STOP_COMMANDS))
 
 
 async def inspect_unit(unit: str) -> tuple[UnitStatus, UnitAnalysis]:
     """Return a unit's state and its configuration, including related units. Raises SystemdFailed."""
-    known = {unit: await show(unit, *_STATE, *unit_analysis.PROPERTIES)}
+    known = {unit: await show_unit_properties(unit, *_STATE, *unit_analysis.PROPERTIES)}
     while missing := set().union(*map(unit_analysis.related_units, known.values())) - known.keys():
-        known |= {other: await show(other, *unit_analysis.PROPERTIES) for other in missing}
+        known |= {other: await show_unit_properties(other, *unit_analysis.PROPERTIES) for other in missing}
     return _status(unit, known[unit]), unit_analysis.analyze_unit(unit, known)
 
 
@@ -165,20 +165,20 @@ async def reset_failed(*units: str) -> None:
         await _systemctl("reset-failed", "--", *units)
 
 
-async def reload() -> None:
+async def daemon_reload() -> None:
     """Run `systemctl daemon-reload`, which can take seconds. Raises SystemdFailed."""
     await _systemctl("daemon-reload", timeout_s=RELOAD_TIMEOUT_S)
 
 
 async def _systemctl(*arguments: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
     """Run systemctl and return its output. Retry up to `RESPONSE_TIMEOUT_S` while systemd is unreachable."""
-    for _ in range(round(RESPONSE_TIMEOUT_S / RETRY_S)):
+    for _ in range(round(RESPONSE_TIMEOUT_S / RETRY_INTERVAL_S)):
         try:
             return await _run(arguments, timeout_s)
         except SystemdFailed as problem:
             if not _NOT_REACHED.search(str(problem)):
                 raise
-        await asyncio.sleep(RETRY_S)
+        await asyncio.sleep(RETRY_INTERVAL_S)
     return await _run(arguments, timeout_s)
 
 

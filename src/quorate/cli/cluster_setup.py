@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from quorate.adapters.contexts import CONTEXT_ENVIRONMENT
+from quorate.adapters.contexts import CONTEXT_ENV_VAR
 from quorate.core.validation.proposal import ClusterProposal
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error
@@ -72,7 +72,7 @@ class ClusterSetup(LocalValue):
             ),
         )
         # Use the client context once, so that it learns all nodes and still works while the first node is down.
-        self.run(first.machine, ("env", f"{CONTEXT_ENVIRONMENT}={self.name}", "quorate", "status"), b"")
+        self.run(first.machine, ("env", f"{CONTEXT_ENV_VAR}={self.name}", "quorate", "status"), b"")
         return status
 
     def _step(self, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:

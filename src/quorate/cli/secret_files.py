@@ -94,7 +94,7 @@ def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: b
 
     Raise Refused if the passphrase is unusable.
     """
-    from quorate.adapters.encryption import pass_phrase_key
+    from quorate.adapters.encryption import derive_passphrase_key
     from quorate.model.problems import Refused, error
     from quorate.ports.secret_keys import CannotDecrypt
 
@@ -106,7 +106,7 @@ def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: b
     else:
         return ""
     try:
-        return pass_phrase_key(value, form)
+        return derive_passphrase_key(value, form)
     except CannotDecrypt as problem:
         raise Refused([error("pass_phrase_unusable", problem=problem)]) from problem
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, urlsplit
 
-from quorate.adapters.contexts import CONTEXT_ENVIRONMENT, ClientContext, contexts_directory, load_contexts
+from quorate.adapters.contexts import CONTEXT_ENV_VAR, ClientContext, contexts_directory, load_contexts
 from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
@@ -42,7 +42,7 @@ class Endpoint(LocalValue):
 
 def local_socket(given: str = "") -> Path | None:
     """Return the socket of the local daemon, or None if the user chose another endpoint or a context."""
-    if given or os.environ.get(ENDPOINT_ENVIRONMENT) or os.environ.get(CONTEXT_ENVIRONMENT):
+    if given or os.environ.get(ENDPOINT_ENVIRONMENT) or os.environ.get(CONTEXT_ENV_VAR):
         return None
     return _root() / "run/quorate/service.sock"
 
@@ -60,7 +60,7 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     if local is not None and local.exists():
         return [Endpoint("http://local", socket=local)]
     contexts = load_contexts()
-    chosen = os.environ.get(CONTEXT_ENVIRONMENT, "")
+    chosen = os.environ.get(CONTEXT_ENV_VAR, "")
     names = [chosen] if chosen else list(contexts)
     if len(names) == 1 and names[0] in contexts:
         return endpoints_of(contexts[names[0]], contexts_directory() / names[0])
@@ -82,7 +82,7 @@ def find_cluster(given: str = "") -> list[Endpoint]:
     """
     contexts = load_contexts() if given and not _is_socket(given) else {}
     names = [given] if given in contexts else [name for name, context in contexts.items() if context.cluster == given]
-    if len(names) > 1 and (chosen := os.environ.get(CONTEXT_ENVIRONMENT)) in names:
+    if len(names) > 1 and (chosen := os.environ.get(CONTEXT_ENV_VAR)) in names:
         names = [chosen]
     if len(names) > 1:
         raise NoConnection([error("several_profiles", known=", ".join(names))])
@@ -125,7 +125,7 @@ def _parse_endpoint(text: str) -> Endpoint:
     url = f"https://{host}:{parts.port or DEFAULT_PORT}"
     contexts = load_contexts()
     fitting = [name for name, context in contexts.items() if url in context.endpoints] or list(contexts)
-    chosen = os.environ.get(CONTEXT_ENVIRONMENT) or (fitting[0] if fitting else "")
+    chosen = os.environ.get(CONTEXT_ENV_VAR) or (fitting[0] if fitting else "")
     if chosen not in contexts:
         raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, folder=contexts_directory())])
     return Endpoint(url, context=contexts[chosen], context_directory=contexts_directory() / chosen)

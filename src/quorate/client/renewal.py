@@ -57,6 +57,6 @@ async def _with_new_certificate(
         IssuedCertificate,
         "answer",
     )
-    if not pki.matches_key(issued.certificate.encode(), context.key.encode()):
+    if not pki.certificate_matches_key(issued.certificate.encode(), context.key.encode()):
         return context  # a certificate for another key would lock the user out
     return replace(context, certificate=issued.certificate, authority=issued.authority)

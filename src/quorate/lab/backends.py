@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
-from quorate.adapters.process.proc import state_of
+from quorate.adapters.process.proc import process_state
 from quorate.lab import commands
 from quorate.lab.plan import Machine
 from quorate.model.quorum.configuration import MEMBER_NAME
@@ -208,7 +208,7 @@ def processes_by_role(pids: Iterable[int]) -> dict[str, list[int]]:
 
 def is_stopped(pid: int) -> bool:
     """Return True if the process was stopped by a signal (SIGSTOP) and can be continued."""
-    return state_of(pid) == "T"
+    return process_state(pid) == "T"
 
 
 def send_signal(pids: Iterable[int], number: signal.Signals) -> None:

@@ -71,7 +71,7 @@ def power_loss(directory: Path, init_process: int) -> Iterator[None]:
                 disks.append(held.enter_context(open_root(device)))
         yield
         for disk in disks:
-            file_systems.shut_down_at(disk)
+            file_systems.shut_down_by_fd(disk)
 
 
 @contextlib.contextmanager

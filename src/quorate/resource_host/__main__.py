@@ -12,7 +12,7 @@ import os
 import sys
 from pathlib import Path
 
-from quorate.adapters.process.capabilities import NEVER_NEEDED
+from quorate.adapters.process.capabilities import UNNEEDED_CAPABILITIES
 from quorate.adapters.process.kernel import drop_capabilities
 from quorate.resource_host.pausable_loop import PausableLoop
 from quorate.resource_host.runner import Runner
@@ -89,6 +89,6 @@ async def _serve(settings: HostSettings) -> None:
 
 if __name__ == "__main__":
     with contextlib.suppress(OSError):  # a container may forbid the call
-        drop_capabilities(NEVER_NEEDED)  # resource programs regain all capabilities when they start
+        drop_capabilities(UNNEEDED_CAPABILITIES)  # resource programs regain all capabilities when they start
     with asyncio.Runner(loop_factory=PausableLoop) as loop:
         loop.run(_serve(_settings(sys.argv[1:])))

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.kernel.neighbours import Neighbours
+from quorate.adapters.kernel.neighbours import AddressProber
 from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
@@ -73,7 +73,7 @@ class _ReadOnlyContext(RecordingContext):
         self.name, self.node = request.name, request.node
         world, handles = World(grants_holdings=False), HandlesClient("node check", None)
         table = AddressTable(None)
-        table.neighbours = Neighbours(ignores_probes=True)  # all possible owners probe the address at the same time
+        table.neighbours = AddressProber(ignores_probes=True)  # all possible owners probe the address at the same time
         self.addresses = HostedAddresses("", table, handles, lambda: False, self.log)
         self.units = _ReadOnlyUnits(world, HostedUnits("", handles, lambda: False))
         self.processes = MemoryProcesses(world)

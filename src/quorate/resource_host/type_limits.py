@@ -20,8 +20,8 @@ import uuid
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.requests import CGROUP_VARIABLE
-from quorate.adapters.program_cgroups import HOSTS, LimitsUnavailable, initial_controllers
+from quorate.adapters.process.requests import HELPER_CGROUP_ENV_VAR
+from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, LimitsUnavailable, initial_controllers
 
 MAX_PROCESSES: Final = 200
 """The maximum number of processes and threads of the host, including those that the type's code spawns."""
@@ -55,12 +55,12 @@ class TypeLimits:
         with contextlib.suppress(OSError, LimitsUnavailable):
             parent = initial_controllers().parent("pids")
             _remove_stale_cgroups(parent)
-            home = parent / HOSTS if (parent / HOSTS).exists() else parent
+            home = parent / RESOURCE_HOSTS_CGROUP if (parent / RESOURCE_HOSTS_CGROUP).exists() else parent
             cgroup = parent / f"{CGROUP_PREFIX}{uuid.uuid4().hex}"
             cgroup.mkdir()
             record.write_text(str(cgroup))
             (cgroup / "pids.max").write_text(str(MAX_PROCESSES))
-            os.environ[CGROUP_VARIABLE] = str(home / "cgroup.procs")
+            os.environ[HELPER_CGROUP_ENV_VAR] = str(home / "cgroup.procs")
             (cgroup / "cgroup.procs").write_text("0")
             self._cgroup = cgroup
 
@@ -77,7 +77,7 @@ class TypeLimits:
         if self._cgroup is not None:
             with contextlib.suppress(OSError):
                 _kill_processes(self._cgroup)
-                Path(os.environ[CGROUP_VARIABLE]).write_text("0")
+                Path(os.environ[HELPER_CGROUP_ENV_VAR]).write_text("0")
                 self._cgroup.rmdir()
                 if self._record.read_text() == str(self._cgroup):  # after an upgrade, the file belongs to the next host
                     self._record.unlink()

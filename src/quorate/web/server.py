@@ -13,7 +13,7 @@ from typing import Final
 
 from uvicorn import Config, Server
 
-from quorate.adapters.http_connection import TimedProtocol
+from quorate.adapters.http_connection import RequestTimeoutProtocol
 from quorate.runtime.overriding import override
 from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
@@ -25,7 +25,7 @@ STOP_TIMEOUT_S: Final = 2
 STOP_CHECK_INTERVAL_S: Final = 0.5
 
 
-class BrowserProtocol(TimedProtocol):
+class BrowserProtocol(RequestTimeoutProtocol):
     """The HTTP protocol for a browser connection that the daemon proxies over a Unix socket."""
 
     @override

@@ -6,7 +6,7 @@ import pytest
 from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.adapters.encryption import Keyring, new_key, read_keyring_text
+from quorate.adapters.encryption import Keyring, generate_key, read_keyring_text
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster.alert_receivers import change_receiver, create_receiver
@@ -70,7 +70,7 @@ async def test_sealed_secret_cannot_be_opened_for_another_object_or_with_another
     with pytest.raises(CannotDecrypt, match="pin of fence device other"):
         decrypt_secrets(replace(pdu(world), name="other"), world.secret_keys)
     with pytest.raises(CannotDecrypt, match="which this node does not have"):
-        decrypt_secrets(pdu(world), read_keyring_text(new_key().decode()))
+        decrypt_secrets(pdu(world), read_keyring_text(generate_key().decode()))
 
 
 async def test_secret_that_is_set_to_the_same_value_changes_nothing(world: NodeInMemory) -> None:
@@ -97,7 +97,7 @@ async def test_previous_key_still_opens_secrets_after_a_new_key_was_added(world:
     await create(world)
     file = world.signer._file_paths.secret_keys
     previous = file.read_bytes()
-    file.write_bytes(previous + new_key())
+    file.write_bytes(previous + generate_key())
     assert pin(world) == "hush"
     renewed = reencrypt(pdu(world), world.secret_keys, world.secret_keys)
     assert renewed.secrets["pin"].set_by == pdu(world).secrets["pin"].set_by

@@ -13,7 +13,7 @@ import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import GivenContext
 
-from quorate.adapters.etcd.data_file import data_file
+from quorate.adapters.etcd.data_file import data_file_path
 from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_remedy
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.quorum import votes
@@ -180,8 +180,8 @@ def check_is_accepted(root: Path, state: State, node: int, without: tuple[str, .
     paths = FilePaths(root / f"{node}-{sorted(known)}-{without}")
     if paths.store.exists():
         return
-    data_file(paths.store / f"node-{node}").parent.mkdir(parents=True)
-    data_file(paths.store / f"node-{node}").touch()
+    data_file_path(paths.store / f"node-{node}").parent.mkdir(parents=True)
+    data_file_path(paths.store / f"node-{node}").touch()
     paths.identity.write_bytes(encode(Identity(cluster_id="c", cluster_name="c", node=node, name=f"n{node}")))
     cluster = ClusterSpec(name="c", id="c")
     paths.saved_cluster.write_bytes(

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import struct
 
-from quorate.adapters.scsi.commands import Action, ReservationType, ScsiResponse, Status
+from quorate.adapters.scsi.commands import ReservationType, ScsiResponse, ScsiStatus, ServiceAction
 
-GOOD, CONFLICT = ScsiResponse(Status.GOOD), ScsiResponse(Status.RESERVATION_CONFLICT)
+GOOD, CONFLICT = ScsiResponse(ScsiStatus.GOOD), ScsiResponse(ScsiStatus.RESERVATION_CONFLICT)
 _WRITE = 0x2A
 
 
@@ -35,29 +35,29 @@ class MemorySession:
             content = b"".join(key.to_bytes(8) for key in disk.keys.values())
         else:
             content = struct.pack(">Q5xB2x", disk.keys[disk.holder], disk.writers) if disk.holder else b""
-        return ScsiResponse(Status.GOOD, struct.pack(">II", 0, len(content)) + content)
+        return ScsiResponse(ScsiStatus.GOOD, struct.pack(">II", 0, len(content)) + content)
 
     def send(self, command: bytes, data: bytes) -> ScsiResponse:
         disk = self._disk
         if command[0] == _WRITE:
             is_registrant = disk.writers == ReservationType.REGISTRANTS and self in disk.keys
             return GOOD if disk.holder in (None, self) or is_registrant else CONFLICT
-        action, (key, other) = Action(command[1]), struct.unpack(">QQ8x", data)
-        if action != Action.REGISTER_AND_IGNORE and key != disk.keys.get(self, 0):
+        action, (key, other) = ServiceAction(command[1]), struct.unpack(">QQ8x", data)
+        if action != ServiceAction.REGISTER_AND_IGNORE and key != disk.keys.get(self, 0):
             return CONFLICT
-        if action in (Action.REGISTER, Action.REGISTER_AND_IGNORE):
+        if action in (ServiceAction.REGISTER, ServiceAction.REGISTER_AND_IGNORE):
             disk.keys[self] = other
             self._remove(0)
             return GOOD
         return self._as_registrant(action, other, command[2]) if key else CONFLICT
 
-    def _as_registrant(self, action: Action, victim: int, writers: int) -> ScsiResponse:
+    def _as_registrant(self, action: ServiceAction, victim: int, writers: int) -> ScsiResponse:
         disk = self._disk
-        if action == Action.RESERVE:
+        if action == ServiceAction.RESERVE:
             if disk.holder and (disk.holder, disk.writers) != (self, writers):
                 return CONFLICT
             disk.holder, disk.writers = self, writers
-        elif action == Action.RELEASE:
+        elif action == ServiceAction.RELEASE:
             disk.holder = None if disk.holder is self else disk.holder
         elif disk.holder and disk.keys[disk.holder] == victim:
             disk.holder, disk.writers = self, writers

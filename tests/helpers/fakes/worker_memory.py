@@ -10,7 +10,7 @@ from contextvars import Context
 from functools import partial
 from typing import ParamSpec, TypeVar, cast
 
-from quorate.adapters.worker.channel import serve, submit
+from quorate.adapters.worker.channel import serve_jobs, submit_job
 from quorate.model.problems import Refused, error
 from quorate.runtime.threads import start_thread
 
@@ -20,7 +20,7 @@ P = ParamSpec("P")
 
 def _serve(connection: socket.socket) -> None:
     with connection:
-        serve(connection)
+        serve_jobs(connection)
 
 
 class MemoryWorker:
@@ -49,7 +49,7 @@ class MemoryWorker:
             served = Context().run(start_thread, partial(_serve, theirs))  # no caller pays for its CPU time
             try:
                 with ours:
-                    outcome = await submit(ours, partial(job, *arguments, **named))
+                    outcome = await submit_job(ours, partial(job, *arguments, **named))
             finally:
                 await asyncio.shield(served)
         return cast("T", outcome.result())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from pathlib import Path
 
-from quorate.adapters.etcd.data_file import _fnv1a, data_file
+from quorate.adapters.etcd.data_file import _fnv1a, data_file_path
 
 PAGE = 512
 
@@ -32,7 +32,7 @@ def write_data_file(data_dir: Path, applied: int) -> Path:
         _leaf(buckets),
         _leaf({b"b1": b"{}"}),
     )
-    path = data_file(data_dir)
+    path = data_file_path(data_dir)
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(b"".join(page.ljust(PAGE, b"\0") for page in pages))
     return path

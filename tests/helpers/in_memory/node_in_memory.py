@@ -288,7 +288,7 @@ def make_pki(file_paths: FilePaths, node: int = 1) -> pki.CertificateAndKey:
     key = pki.generate_key()
     request = pki.create_csr(key, f"node{node}").decode()
     credentials = issue_credentials(initial_keys(generate_keys("test", 1)), request, node_spec(node))
-    pki.write_files(file_paths.pki, node_files(credentials, key))
+    pki.write_pem_files(file_paths.pki, node_files(credentials, key))
     return pki.load_ca(file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
 
 
@@ -317,6 +317,6 @@ async def issue_client_certificate(world: NodeInMemory, directory: Path, name: s
     expires_s = int(datetime.now(UTC).timestamp()) + 86_400
     certificate, authority = world.signer.user_certificate(request, name, expires_s)
     files = {"client.pem": certificate.encode(), "client.key": key, "node-ca.pem": authority.encode()}
-    pki.write_files(directory, files)
+    pki.write_pem_files(directory, files)
     record = UserCertificate(name=name, role=role, issued_at=world.wall_time(), expires_s=int(world.now_s) + 86_400)
     await world.put((keys.USER + pki.csr_key_hash(request.encode()), record))

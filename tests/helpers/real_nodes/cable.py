@@ -15,7 +15,7 @@ from typing import TypeVar
 
 import pytest
 
-from quorate.adapters.kernel.neighbours import Neighbours
+from quorate.adapters.kernel.neighbours import AddressProber
 from quorate.adapters.process import kernel
 
 CLONE_NEWNET = 0x4000_0000
@@ -81,7 +81,7 @@ def cable() -> Iterator[tuple[Namespace, Namespace]]:
 
 def who_has(client: Namespace, timeout_ms: int = 60, address: str = ADDRESS) -> str | None:
     async def ask() -> str | None:
-        with closing(Neighbours()) as neighbours:
+        with closing(AddressProber()) as neighbours:
             return await neighbours.probe("link0", address, timeout_ms)
 
     return client.inside(lambda: asyncio.run(ask()))

@@ -16,7 +16,7 @@ import pytest
 from own_user import OWN_USER
 from real_nodes.logs_of_failed_tests import ends_of_logs
 
-from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, find_binary
+from quorate.adapters.etcd.program import ETCD_BINARY_ENV_VAR, find_binary
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
@@ -165,4 +165,4 @@ def wrap_etcd(directory: Path, environment: pytest.MonkeyPatch, line: str) -> No
     script = directory / "etcd"
     script.write_text(f'#!/bin/sh\n{line}\nexec {find_binary(os.environ)} "$@"\n')
     script.chmod(0o755)
-    environment.setenv(BINARY_ENVIRONMENT, str(script))
+    environment.setenv(ETCD_BINARY_ENV_VAR, str(script))

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorate.adapters.process.proc import state_of
+from quorate.adapters.process.proc import process_state
 
 TIMEOUT_S = 60.0
 """Only a failing test waits that long."""
@@ -47,7 +47,7 @@ def wait_until(condition: Callable[[], bool]) -> None:
 
 def has_ended(pid: int) -> bool:
     """Return True if no process with that number runs. A zombie does not count."""
-    return state_of(pid) in {"", "Z", "X"}
+    return process_state(pid) in {"", "Z", "X"}
 
 
 def priority_of(pid: int) -> tuple[int, int]:

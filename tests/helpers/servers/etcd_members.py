@@ -21,7 +21,7 @@ from pathlib import Path
 import httpx2
 from servers.etcd_pki import client_context
 
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, argv, find_binary
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_argv, find_binary
 from quorate.model.base import replace
 from quorate.node.etcd.release_check import version_of
 
@@ -74,7 +74,7 @@ class EtcdMembers:
     def start(self, *names: str) -> None:
         """Start these members, or all of them."""
         for name in names or self.names:
-            command = argv(self.settings[name], self._binary, self._version)
+            command = etcd_argv(self.settings[name], self._binary, self._version)
             if not self._durable:
                 command.append("--unsafe-no-fsync")  # no machine loses power in these tests
             with (self._directory / f"{name}.log").open("ab") as log:

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorate.adapters.scsi.commands import ScsiResponse, Status, Transport
+from quorate.adapters.scsi.commands import ScsiResponse, ScsiStatus, ScsiTransport
 
 TARGET = "iqn.2026-11.test.quorate:disk"
 DISK_BYTES = 16 << 20
@@ -66,7 +66,7 @@ def _library() -> ctypes.CDLL:
 
 
 class Session:
-    """Implements `Transport`."""
+    """Implements `ScsiTransport`."""
 
     def __init__(self, portal: str, initiator: str) -> None:
         self._library = _library()
@@ -106,10 +106,10 @@ class Session:
         try:
             answer = done.contents
             received = buffer.raw[: count_bytes - (answer.residual if answer.residual_status == _UNDERFLOW else 0)]
-            sensed = answer.status == Status.CHECK_CONDITION
+            sensed = answer.status == ScsiStatus.CHECK_CONDITION
             return ScsiResponse(
                 answer.status & 0xFF,
-                received if answer.status == Status.GOOD else b"",
+                received if answer.status == ScsiStatus.GOOD else b"",
                 answer.sense.key if sensed else 0,
                 answer.sense.ascq if sensed else 0,
             )
@@ -120,7 +120,7 @@ class Session:
 class Cable:
     """Implements `DiskPath` with a session. `before` is called before each command."""
 
-    def __init__(self, session: Transport) -> None:
+    def __init__(self, session: ScsiTransport) -> None:
         self.session = session
         self.is_plugged = self.is_enabled = True
         self.before: Callable[[], None] = lambda: None
@@ -139,7 +139,7 @@ class Cable:
         self.before()
         self.is_enabled = True
 
-    def _reached(self) -> Transport:
+    def _reached(self) -> ScsiTransport:
         self.before()
         if not self.is_plugged:
             raise OSError("the cable is pulled")
@@ -149,13 +149,13 @@ class Cable:
 class OpenDisk:
     """The disk as one machine sees it. Like a real disk, it keeps its connections when the machine closes it."""
 
-    def __init__(self, *sessions: Transport) -> None:
+    def __init__(self, *sessions: ScsiTransport) -> None:
         self.paths = [Cable(session) for session in sessions]
         self.is_multipath = len(sessions) > 1
 
     def writes(self) -> set[bool]:
         """Write over each path that the kernel would use if all cables were plugged. Return if the disk accepts it."""
-        return {write(path.session) == Status.GOOD for path in self.paths if path.is_enabled}
+        return {write(path.session) == ScsiStatus.GOOD for path in self.paths if path.is_enabled}
 
     def wait_for_writes(self) -> None:
         """Do nothing."""
@@ -164,7 +164,7 @@ class OpenDisk:
         """Do nothing."""
 
 
-def write(session: Transport) -> int:
+def write(session: ScsiTransport) -> int:
     """Write the first block with WRITE(10); return the SCSI status."""
     command = bytes([0x2A, 0, 0, 0, 0, 0, 0, 0, 1, 0])
     while (answer := session.send(command, b"\0" * BLOCK_BYTES)).sense_key == 0x6:

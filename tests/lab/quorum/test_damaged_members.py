@@ -13,7 +13,7 @@ from real_nodes.made_labs import group_names, on_loopback, quorate_output, shown
 from real_nodes.own_member import file_paths
 from real_nodes.under_watch import Cluster, until
 
-from quorate.adapters.etcd.data_file import data_file, read_applied_index
+from quorate.adapters.etcd.data_file import data_file_path, read_applied_index
 from quorate.adapters.etcd.wal import read_wal_end
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
@@ -47,7 +47,7 @@ def test_damaged_member_of_two_voters_is_rebuilt_and_no_lease_ends() -> None:
         quorate_output(lab, 2, "group", "create", "kept")
         before = {node: cluster.lease(node) for node in ("node1", "node2")}
         lab.freeze(2, "etcd")
-        os.truncate(data_file(data_of(lab, 2)), 8192)
+        os.truncate(data_file_path(data_of(lab, 2)), 8192)
         lab.kill(2, ["etcd"])
         until("the damaged data are set aside", lambda: bool(archived_directories(data_of(lab, 2))), TIMEOUT_S)
         until("changes work", lambda: bool(shown(lab, "group", "set", "kept", "description=x")), TIMEOUT_S)

@@ -21,7 +21,7 @@ from servers.iscsi_target import Session
 from servers.scsi_driver import scsi_driver
 
 from quorate.adapters.file_systems import is_released
-from quorate.adapters.scsi.reservations import Reservations
+from quorate.adapters.scsi.reservations import ReservationClient
 from quorate.lab import backends
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.lab.shared_disks import SharedDisks, disk_path
@@ -178,5 +178,5 @@ def test_disk_that_the_cluster_no_longer_uses_has_no_mount_and_no_reservation(cl
             cluster.disks.attach(machine.name)
     until("both nodes are up", lambda: node_states(cluster.lab) == {"node1": "up", "node2": "up"}, TIMEOUT_S)
     quorate_output(cluster.lab, 1, "quorum", "set", "node_majority", "--wait")
-    until("the reservation is gone", lambda: Reservations(cluster.observer).reservation().key == 0, TIMEOUT_S)
+    until("the reservation is gone", lambda: ReservationClient(cluster.observer).reservation().key == 0, TIMEOUT_S)
     assert cluster.mounted_on() == []

@@ -14,7 +14,7 @@ from in_memory.data_files import write_log
 from in_memory.task_context import GivenContext
 from servers.etcd_members import running_members
 
-from quorate.adapters.etcd.client import ADMIN_TIMEOUT_S, EtcdClient
+from quorate.adapters.etcd.client import ADMIN_CALL_TIMEOUT_S, EtcdClient
 from quorate.adapters.etcd.messages import Member
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
@@ -40,7 +40,7 @@ class SlowAnswers(EtcdClient):
     meanwhile: Callable[[], Awaitable[object]] | None = None
 
     @override
-    async def members(self, *, timeout_s: float = ADMIN_TIMEOUT_S) -> tuple[Member, ...]:
+    async def members(self, *, timeout_s: float = ADMIN_CALL_TIMEOUT_S) -> tuple[Member, ...]:
         listed = await super().members()
         meanwhile, self.meanwhile = self.meanwhile, None
         if meanwhile is not None:

@@ -111,7 +111,7 @@ def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash
         for count in range(len(after) + 1):
             write_files(directory, before, after[:count])
             signs = pki.load_ca(directory, key_names.USER_CA, key_names.USER_CA_KEY)
-            issued[signs] = issued.get(signs) or pki.sign_user(signs, request, "ann", 4_000_000_000)
+            issued[signs] = issued.get(signs) or pki.issue_user_certificate(signs, request, "ann", 4_000_000_000)
         for held in (before, after):
             write_files(directory, held)
             assert all(user_connects(certificate, key, directory) for certificate in issued.values()), (

@@ -239,7 +239,7 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
 ) -> None:
     async with faces_world(tmp_path / "world") as world:
         with monkeypatch.context() as constants:
-            constants.setattr(pki, "CA_DAYS", CA_WARN_DAYS)
+            constants.setattr(pki, "CA_VALIDITY_DAYS", CA_WARN_DAYS)
             nodes = Nodes(world, tmp_path)
         certificate = CertificateRenewalTask(nodes.contexts[1], lambda: None)
         await certificate.check()

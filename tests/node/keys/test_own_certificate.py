@@ -50,7 +50,7 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
     assert renew_certificate(file_paths, always=False) == "it is not valid for 10.77.1.44"
     renewed, key = (file_paths.pki / key_names.NODE).read_bytes(), (file_paths.pki / key_names.NODE_KEY).read_bytes()
     assert parse_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).is_valid_for("10.77.1.44")
-    assert pki.matches_key(renewed, key), "the key by which others recognise the node stays"
+    assert pki.certificate_matches_key(renewed, key), "the key by which others recognise the node stays"
     assert (file_paths.pki / key_names.API).read_bytes().startswith(renewed)
     assert not renew_certificate(file_paths, always=False)
     assert renew_certificate(file_paths, always=True)
@@ -109,7 +109,9 @@ async def test_running_node_shows_its_new_certificate(tmp_path: Path) -> None:
             authority = pki.CertificateAndKey(
                 paths.node_ca.read_bytes(), (FilePaths(tmp_path).pki / key_names.NODE_CA_KEY).read_bytes()
             )
-            renewed = pki.sign_node(authority, pki.create_csr(paths.key.read_bytes(), "node1"), "node1", ["127.0.0.1"])
+            renewed = pki.issue_node_certificate(
+                authority, pki.create_csr(paths.key.read_bytes(), "node1"), "node1", ["127.0.0.1"]
+            )
             paths.certificate.write_bytes(renewed + authority.certificate)
             assert await _shown(server.ports[0]) == before
             server.certificate_renewed()

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from in_memory.data_files import write_data_file, write_log
 
-from quorate.adapters.quorum_storage.directory import Directory
+from quorate.adapters.quorum_storage.directory import DirectoryStorage
 from quorate.model.base import encode, replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.quorum import storage_process
@@ -34,7 +34,7 @@ async def used_storage(tmp_path: Path) -> tuple[Path, FilePaths]:
     directory, file_paths = tmp_path / "storage", FilePaths(tmp_path / "node")
     for made in (directory, file_paths.quorum_socket.parent, file_paths.quorum_seen.parent):
         made.mkdir(parents=True, exist_ok=True)
-    control = await Directory(directory, timeout_s=20.0).claim("c", 2, unchanged_claim=None, newest=Progress())
+    control = await DirectoryStorage(directory, timeout_s=20.0).claim("c", 2, unchanged_claim=None, newest=Progress())
     await control.give_up()
     return directory, file_paths
 
@@ -92,7 +92,7 @@ async def test_new_authorities_restart_the_member_while_the_node_keeps_the_stora
     directory, file_paths = await used_storage(tmp_path)
     (directory / "member/a1").mkdir()
     first = replace(order(directory, known=True), member="a1", argv=("sleep", "600"), authorities="old")
-    observer = Directory(directory, timeout_s=20.0)
+    observer = DirectoryStorage(directory, timeout_s=20.0)
     async with running(file_paths, first) as node:
         await node.until(lambda status: status.runs)
         before = (await observer.evidence()).claim
@@ -119,7 +119,7 @@ async def test_node_whose_member_does_not_end_stops_saying_that_it_controls_the_
             await node.until(lambda status: status.runs)
             node.connection.send_order(replace(first, mode="release"))
             await node.until(lambda status: not status.controls_storage)
-            assert (await Directory(directory, timeout_s=20.0).evidence()).locked, "the member can still write"
+            assert (await DirectoryStorage(directory, timeout_s=20.0).evidence()).locked, "the member can still write"
 
 
 async def test_member_that_the_cluster_has_replaced_makes_way_for_the_new_one(tmp_path: Path) -> None:
@@ -155,7 +155,7 @@ async def test_node_renews_its_claim_while_it_reads_the_log(tmp_path: Path) -> N
     (directory / "member/a1/member/wal").mkdir(parents=True)
     os.mkfifo(slow_log := directory / "member/a1/member/wal/0.wal")
     first = replace(order(directory, known=True), member="a1", argv=("sleep", "600"))
-    observer = Directory(directory, timeout_s=20.0)
+    observer = DirectoryStorage(directory, timeout_s=20.0)
     async with running(file_paths, first) as node, asyncio.timeout(60):
         with await in_thread(slow_log.open, "wb"):
             before = (await observer.evidence()).claim

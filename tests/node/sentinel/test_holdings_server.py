@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from real_nodes.real_processes import SLEEPS, close_sockets, forked, has_ended, turn_until, wait_until
 
-from quorate.adapters.process.proc import start_time_ticks, state_of
+from quorate.adapters.process.proc import process_state, start_time_ticks
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.node.sentinel.handles_server import HandlesServer, LeftoversRemain
 from quorate.node.sentinel.processes import HOST_PREFIX, Child, Children
@@ -118,7 +118,7 @@ def hanging_process() -> Iterator[tuple[int, Callable[[], None]]]:
         with forked(*enter, *SLEEPS) as parent:
             wait_until(lambda: bool(children(parent)))
             os.kill(parent, signal.SIGSTOP)
-            wait_until(lambda: state_of(parent) == "T")
+            wait_until(lambda: process_state(parent) == "T")
             yield first, lambda: os.kill(parent, signal.SIGCONT)
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from real_nodes.one_node import Node
 
-from quorate.adapters.process.capabilities import DROPPED_FOR_ETCD, NEVER_NEEDED
+from quorate.adapters.process.capabilities import ETCD_DROPPED_CAPABILITIES, UNNEEDED_CAPABILITIES
 from quorate.node.config.paths import ROOT_VARIABLE
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -68,7 +68,7 @@ def test_database_process_can_use_low_ports_but_has_no_other_capability(node: No
     etcd = node.process("etcd")
     everything = capabilities(os.getpid(), "CapBnd")
     for kind in ("CapBnd", "CapPrm", "CapEff"):
-        assert capabilities(etcd, kind) == everything - DROPPED_FOR_ETCD
+        assert capabilities(etcd, kind) == everything - ETCD_DROPPED_CAPABILITIES
     assert status(etcd)["NoNewPrivs"] == "1"
 
 
@@ -85,14 +85,14 @@ def test_database_process_can_write_only_its_data_directory(node: Node) -> None:
 
 def test_service_process_lacks_the_capabilities_that_it_does_not_need(node: Node) -> None:
     everything = capabilities(os.getpid(), "CapBnd")
-    assert capabilities(node.process("quorate.node.service.service"), "CapBnd") == everything - NEVER_NEEDED
+    assert capabilities(node.process("quorate.node.service.service"), "CapBnd") == everything - UNNEEDED_CAPABILITIES
 
 
 def test_programs_of_resources_can_have_capabilities_that_their_host_lacks(node: Node) -> None:
     """The process helper starts every program."""
     everything = capabilities(os.getpid(), "CapBnd")
     host = node.process("quorate.resource_host ")
-    node.until(lambda: capabilities(host, "CapEff") == everything - NEVER_NEEDED)  # it gives them up itself
+    node.until(lambda: capabilities(host, "CapEff") == everything - UNNEEDED_CAPABILITIES)  # it gives them up itself
     helper = node.process("quorate.adapters.process.helper")
     assert capabilities(helper, "CapEff") == everything
     assert status(helper)["NoNewPrivs"] == "0"

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from real_nodes.real_processes import SLEEPS, has_ended, turn_until, wait_until
 
-from quorate.adapters.process.proc import state_of
+from quorate.adapters.process.proc import process_state
 from quorate.node.sentinel.processes import (
     HANG_LIMIT_S,
     MAX_BACKOFF_S,
@@ -251,14 +251,14 @@ def test_child_process_that_is_suspended_for_too_long_is_reported(family: Family
     pid = family.children.running()["host-shared"]
     assert family.children.hanging(100.0) == []
     os.kill(pid, signal.SIGSTOP)
-    wait_until(lambda: state_of(pid) == "T")
+    wait_until(lambda: process_state(pid) == "T")
     assert family.children.hanging(101.0) == []
     assert family.children.hanging(101.0 + HANG_LIMIT_S) == ["host-shared"]
     os.kill(pid, signal.SIGCONT)
-    wait_until(lambda: state_of(pid) != "T")
+    wait_until(lambda: process_state(pid) != "T")
     assert family.children.hanging(200.0) == []
     os.kill(pid, signal.SIGSTOP)
-    wait_until(lambda: state_of(pid) == "T")
+    wait_until(lambda: process_state(pid) == "T")
     assert family.children.hanging(300.0) == [], "counted anew"
 
 

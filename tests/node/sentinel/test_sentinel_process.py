@@ -19,7 +19,7 @@ from in_soak import first, variant
 from real_nodes.one_node import Node
 from real_nodes.real_processes import has_ended
 
-from quorate.adapters.etcd.program import EtcdMissing, find_binary
+from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
 from quorate.node.sentinel.sentinel import TERMINATE_LOG_PREFIX
 
 pytestmark = pytest.mark.etcd
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.etcd
 def binary() -> None:
     try:
         find_binary(os.environ)
-    except EtcdMissing as missing:
+    except EtcdBinaryNotFound as missing:
         pytest.fail(str(missing), pytrace=False)
 
 

@@ -60,7 +60,7 @@ async def test_service_empties_every_log_of_the_node_that_is_too_long(
 async def test_status_shows_problems_with_the_certificates_of_authorities_and_witness_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(pki, "CA_DAYS", CA_WARN_DAYS)
+    monkeypatch.setattr(pki, "CA_VALIDITY_DAYS", CA_WARN_DAYS)
     service = create_service(tmp_path)
     await service._background.certificate.check()
     service._quorum.witness.problem = warning("witness_certificate_expires", where="quorum", at="2047-01-01")

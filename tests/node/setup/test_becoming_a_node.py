@@ -152,7 +152,7 @@ def test_interrupted_cluster_create_leaves_no_files_and_can_be_repeated(
 
     match step:
         case "stage":
-            monkeypatch.setattr(installer, "write_files", interrupt)
+            monkeypatch.setattr(installer, "write_pem_files", interrupt)
         case "settings":
             monkeypatch.setattr(installer, "render_settings", interrupt)
         case "flush":

@@ -49,7 +49,7 @@ class Owner:
         secret = context.file_paths.secret_keys
         if not secret.exists():
             secret.parent.mkdir(parents=True)
-            secret.write_bytes(encryption.new_key())
+            secret.write_bytes(encryption.generate_key())
         self.keeper = CheckpointTask(
             context, lambda: self.online, lambda command: self.wanted, self._give,
             lambda spec, why: self.failed.append(why), self._now,
@@ -186,7 +186,7 @@ async def test_secret_checkpoint_is_restored_only_with_the_keys_of_its_cluster(
     await here.bring_online(1)
     await here.check()
     kept = await read_stored_checkpoint(world.store, here.spec.id, here.spec.checkpoints[0].id)
-    (tmp_path / "other.key").write_bytes(encryption.new_key())
+    (tmp_path / "other.key").write_bytes(encryption.generate_key())
     with pytest.raises(CheckpointUnusable, match="encrypted in another cluster"):
         CheckpointCipher(tmp_path / "other.key").decrypt(kept, here.spec.id, here.spec.checkpoints[0])
     revision = world.engine.engine.revision
@@ -196,7 +196,7 @@ async def test_secret_checkpoint_is_restored_only_with_the_keys_of_its_cluster(
     assert world.engine.engine.revision == revision, "a new service sees that it is saved already"
     secret_keys = FilePaths(tmp_path / "root").secret_keys
     with secret_keys.open("ab") as keys_of_all_nodes:
-        keys_of_all_nodes.write(encryption.new_key())
+        keys_of_all_nodes.write(encryption.generate_key())
     assert CheckpointCipher(secret_keys).decrypt(kept, here.spec.id, here.spec.checkpoints[0]), (
         "sealed with a former key"
     )

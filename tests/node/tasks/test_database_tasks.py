@@ -17,7 +17,7 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory, cluster_spec, faces_world
 from in_memory.task_context import GivenContext
 
-from quorate.adapters.backup_files import STALE_S, remove_old_backups
+from quorate.adapters.backup_files import PARTIAL_FILE_MAX_AGE_S, remove_old_backups
 from quorate.control.backup.backup import build_archive, take_backup
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.pagination import WHOLE_LIST
@@ -221,7 +221,7 @@ def test_old_backups_are_removed_only_if_the_schedule_of_this_cluster_made_them(
     os.utime(stale, (1000, 1000))
     link = tmp_path / "quorate-scheduled-c1-20270115T080000Z-r1.2.tar"
     link.symlink_to(others[0])
-    removed = remove_old_backups(tmp_path, "c1", 1, fresh.stat().st_mtime + STALE_S - 1)
+    removed = remove_old_backups(tmp_path, "c1", 1, fresh.stat().st_mtime + PARTIAL_FILE_MAX_AGE_S - 1)
     assert set(removed) == {own[0], stale}, "by revision, not by name"
     assert set(tmp_path.iterdir()) == {own[1], *others, fresh, link}
 

@@ -13,7 +13,7 @@ from fakes.fencing_memory import MemoryAgents
 from fakes.store_memory import Fault, MemoryClient, MemoryStore
 from in_memory.task_context import GivenContext, logged
 
-from quorate.adapters.encryption import Keyring, new_key
+from quorate.adapters.encryption import Keyring, generate_key
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.authority.timings import DEFAULT
@@ -29,7 +29,7 @@ from quorate.model.security.secret import fence_binding
 from quorate.node.tasks.fencing import SELF_FENCE_GRACE_S, FencingTask
 from quorate.ports.fencing import AgentResult
 
-KEYS = new_key()
+KEYS = generate_key()
 TICK_S = 0.05
 SUSPICION = SuspicionRecord(id="1.a.1", author=1, epoch=1)
 BAD = AgentResult(1, "no answer")

@@ -58,7 +58,7 @@ def joined(root: Path) -> WitnessDirectory:
     certificate, authority, _ = CertificateSigner(FilePaths(root)).witness_keys(request, "third", HERE)
     directory = WitnessDirectory(witness_root(FilePaths(root)) / "c")
     files = {key_names.NODE_CA: authority.encode(), key_names.NODE: certificate.encode(), key_names.NODE_KEY: key}
-    pki.write_files(directory.pki, files)
+    pki.write_pem_files(directory.pki, files)
     with socket.create_server((HERE, 0)) as free:
         port = free.getsockname()[1]
     directory.write_record(
@@ -204,7 +204,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
 ) -> None:
     async with faces_world(tmp_path) as world:
         with monkeypatch.context() as constants:
-            constants.setattr(pki, "NODE_DAYS", WARN_DAYS)
+            constants.setattr(pki, "NODE_CERT_VALIDITY_DAYS", WARN_DAYS)
             directory = joined(tmp_path)
         before, key = directory.read_record(), (directory.pki / key_names.NODE_KEY).read_bytes()
         async with connections(directory, 1):  # the witness host cannot reach any node
@@ -221,7 +221,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
                 pass
         await server.stop()
     renewed = (directory.pki / key_names.NODE).read_bytes()
-    assert pki.matches_key(renewed, key)
+    assert pki.certificate_matches_key(renewed, key)
     assert (
         parse_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
     ).days > RENEW_DAYS

@@ -35,8 +35,8 @@ from quorate.adapters.etcd.messages import (
     AlarmResponse,
     CompactionRequest,
     DeleteRangeRequest,
-    Empty,
-    HeaderResponse,
+    EmptyRequest,
+    HeaderOnlyResponse,
     Member,
     MemberAddRequest,
     MemberAddResponse,
@@ -46,14 +46,14 @@ from quorate.adapters.etcd.messages import (
     RangeRequest,
     RangeResponse,
     RequestOp,
-    Status,
+    StatusResponse,
     TxnRequest,
     TxnResponse,
-    WatchCreate,
+    WatchCreateRequest,
     WatchRequest,
     WatchResponse,
 )
-from quorate.adapters.etcd.protobuf import AnyMessage, Message, decode, encode
+from quorate.adapters.etcd.protobuf import Message, MessageT, decode, encode
 from quorate.runtime.threads import in_thread
 
 _EMPTY_TRANSACTION = TxnRequest(failure=(RequestOp(request_delete_range=DeleteRangeRequest(b"\xff")),))
@@ -62,20 +62,20 @@ _EMPTY_TRANSACTION = TxnRequest(failure=(RequestOp(request_delete_range=DeleteRa
 It has no compares, so etcd takes the empty success branch. etcd still proposes it because the failure branch
 contains a write."""
 
-RETRY_PAUSE_S = 0.02
+RETRY_DELAY_S = 0.02
 """Pause in seconds between two rounds over all endpoints, so that refused connections cause no busy loop."""
 
-LONG_PAUSE_S = 0.2
-LONG_FAILURE_TIMEOUTS = 40
-"""After failing for this many connect timeouts (10 s by default), the client backs off to `LONG_PAUSE_S`. No
+OUTAGE_RETRY_DELAY_S = 0.2
+OUTAGE_THRESHOLD_FACTOR = 40
+"""After failing for this many connect timeouts (10 s by default), the client backs off to `OUTAGE_RETRY_DELAY_S`. No
 election or failover lasts that long."""
 
-ADMIN_TIMEOUT_S = 5.0
+ADMIN_CALL_TIMEOUT_S = 5.0
 """Timeout in seconds for membership changes and other rare calls."""
 
 DEFRAGMENT_TIMEOUT_S = 60.0
 
-LARGE_BYTES = 1 << 20
+MAX_INLINE_DECODE_BYTES = 1 << 20
 """Response size above which decoding moves to a thread."""
 
 
@@ -135,7 +135,9 @@ class EtcdClient:
     def retry_pause_s(self) -> float:
         """Seconds that a caller should wait after a failure. The pause grows during a long etcd outage."""
         failed_s = self._failed_at - self._fails_since if self._has_just_failed() else 0.0
-        return LONG_PAUSE_S if failed_s > LONG_FAILURE_TIMEOUTS * self._connections.connect_s else RETRY_PAUSE_S
+        return (
+            OUTAGE_RETRY_DELAY_S if failed_s > OUTAGE_THRESHOLD_FACTOR * self._connections.connect_s else RETRY_DELAY_S
+        )
 
     def _has_just_failed(self) -> bool:
         return asyncio.get_running_loop().time() - self._failed_at < 2 * self.short_timeout_s
@@ -170,7 +172,7 @@ class EtcdClient:
     def _is_suspect(self, endpoint: str) -> bool:
         return endpoint in self._suspect and not self._suspect.issuperset(self._endpoints)
 
-    def avoid(self, endpoint: str) -> None:
+    def deprioritize(self, endpoint: str) -> None:
         """Try this endpoint last for the next `short_timeout_s` seconds."""
         self._avoid_until[endpoint] = asyncio.get_running_loop().time() + self.short_timeout_s
 
@@ -191,13 +193,13 @@ class EtcdClient:
         """Return the keys of one range by a linearizable read."""
         return await self._request("KV/Range", request, RangeResponse, timeout_s=timeout_s, repeatable=True)
 
-    async def compact(self, revision: int, *, timeout_s: float = ADMIN_TIMEOUT_S) -> None:
+    async def compact(self, revision: int, *, timeout_s: float = ADMIN_CALL_TIMEOUT_S) -> None:
         """Compact the history before `revision`. Raises Refused if it is already compacted."""
         request = CompactionRequest(revision)
-        await self._request("KV/Compact", request, HeaderResponse, timeout_s=timeout_s, repeatable=False)
+        await self._request("KV/Compact", request, HeaderOnlyResponse, timeout_s=timeout_s, repeatable=False)
 
     async def watch(
-        self, endpoint: str, create: WatchCreate, *, idle_timeout_s: float
+        self, endpoint: str, create: WatchCreateRequest, *, idle_timeout_s: float
     ) -> AsyncGenerator[WatchResponse]:
         """Yield the responses of one watch on one endpoint.
 
@@ -234,13 +236,20 @@ class EtcdClient:
 
     # Members and maintenance
 
-    async def status(self, endpoint: str, *, timeout_s: float | None = None) -> Status:
+    async def status(self, endpoint: str, *, timeout_s: float | None = None) -> StatusResponse:
         """Return the status of the etcd member at `endpoint`. This works even without a leader."""
         return await self._post(
-            endpoint, "Maintenance/Status", Empty(), Status, timeout_s or self.short_timeout_s, with_leader=False
+            endpoint,
+            "Maintenance/Status",
+            EmptyRequest(),
+            StatusResponse,
+            timeout_s or self.short_timeout_s,
+            with_leader=False,
         )
 
-    async def digest(self, endpoint: str, prefix: str, revision: int, *, timeout_s: float = ADMIN_TIMEOUT_S) -> str:
+    async def digest(
+        self, endpoint: str, prefix: str, revision: int, *, timeout_s: float = ADMIN_CALL_TIMEOUT_S
+    ) -> str:
         """Return a hash of all keys under a prefix, from the member's local data at one revision."""
         start = prefix.encode()
         end = start[:-1] + bytes([start[-1] + 1])
@@ -252,7 +261,7 @@ class EtcdClient:
         """GET an HTTP path such as `/metrics` from one member, and return the body."""
         return await self._connections.get(endpoint, path, self.short_timeout_s)
 
-    async def members(self, *, timeout_s: float = ADMIN_TIMEOUT_S) -> tuple[Member, ...]:
+    async def members(self, *, timeout_s: float = ADMIN_CALL_TIMEOUT_S) -> tuple[Member, ...]:
         """Return all etcd members, including every membership change acknowledged before this call.
 
         An endpoint lists only the changes that it has applied, so its list may be stale (etcd before 3.5 has no
@@ -271,11 +280,11 @@ class EtcdClient:
                 except Refused as refused:
                     if refused.alarm != "CORRUPT":
                         raise
-                response = await self._post(endpoint, "Cluster/MemberList", Empty(), MemberListResponse, left_s)
+                response = await self._post(endpoint, "Cluster/MemberList", EmptyRequest(), MemberListResponse, left_s)
             except EtcdError as error:
                 if error.is_final:
                     raise
-                self.avoid(endpoint)
+                self.deprioritize(endpoint)
                 last = error
             else:
                 return response.members
@@ -285,7 +294,7 @@ class EtcdClient:
         """Add a member before it starts. A learner gets all data, but has no vote."""
         request = MemberAddRequest(tuple(peer_urls), isLearner=learner)
         call = "Cluster/MemberAdd"
-        return await self._request(call, request, MemberAddResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=False)
+        return await self._request(call, request, MemberAddResponse, timeout_s=ADMIN_CALL_TIMEOUT_S, repeatable=False)
 
     async def promote_member(self, member_id: int) -> tuple[Member, ...]:
         """Promote a learner to a voting member. Raises Refused if it has not caught up yet."""
@@ -299,7 +308,9 @@ class EtcdClient:
         """Update the peer URLs of a voting member, never of a learner. Idempotent."""
         request = MemberUpdateRequest(member_id, tuple(peer_urls))
         call = "Cluster/MemberUpdate"
-        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=True)
+        response = await self._request(
+            call, request, MemberListResponse, timeout_s=ADMIN_CALL_TIMEOUT_S, repeatable=True
+        )
         return response.members
 
     async def alarms(self) -> tuple[Alarm, ...]:
@@ -312,29 +323,33 @@ class EtcdClient:
 
     async def defragment(self, endpoint: str) -> None:
         """Defragment one member's database. The member serves no requests meanwhile."""
-        await self._post(endpoint, "Maintenance/Defragment", Empty(), HeaderResponse, DEFRAGMENT_TIMEOUT_S)
+        await self._post(endpoint, "Maintenance/Defragment", EmptyRequest(), HeaderOnlyResponse, DEFRAGMENT_TIMEOUT_S)
 
     # Sending requests
 
     async def _change_member(self, call: str, member_id: int) -> tuple[Member, ...]:
         request = MemberIdRequest(member_id)
-        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=False)
+        response = await self._request(
+            call, request, MemberListResponse, timeout_s=ADMIN_CALL_TIMEOUT_S, repeatable=False
+        )
         return response.members
 
     async def _alarm(self, request: AlarmRequest) -> tuple[Alarm, ...]:
         call = "Maintenance/Alarm"
-        return (await self._request(call, request, AlarmResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=True)).alarms
+        return (
+            await self._request(call, request, AlarmResponse, timeout_s=ADMIN_CALL_TIMEOUT_S, repeatable=True)
+        ).alarms
 
     async def _request(
         self,
         call: str,
         request: Message,
-        kind: type[AnyMessage],
+        kind: type[MessageT],
         *,
         timeout_s: float,
         repeatable: bool,
         attempt_s: float = 0.0,
-    ) -> AnyMessage:
+    ) -> MessageT:
         now = asyncio.get_running_loop().time
         deadline = now() + timeout_s
         last: EtcdError = NotSent("no etcd member is known")
@@ -353,7 +368,7 @@ class EtcdClient:
                     if error.is_final:
                         raise
                     self._fails_since, self._failed_at = self._fails_since if self._has_just_failed() else now(), now()
-                    self.avoid(endpoint)  # so the next call tries another endpoint first
+                    self.deprioritize(endpoint)  # so the next call tries another endpoint first
                     if not (repeatable or error.proves_not_executed):
                         raise
                     last = error
@@ -364,7 +379,7 @@ class EtcdClient:
             if repeatable and left_s > pause_s:
                 await asyncio.sleep(pause_s)
                 continue
-            if pause_s == LONG_PAUSE_S:  # otherwise the caller would retry immediately
+            if pause_s == OUTAGE_RETRY_DELAY_S:  # otherwise the caller would retry immediately
                 await asyncio.sleep(min(pause_s, left_s))
             raise last
 
@@ -373,15 +388,15 @@ class EtcdClient:
         endpoint: str,
         call: str,
         request: Message,
-        kind: type[AnyMessage],
+        kind: type[MessageT],
         timeout_s: float,
         *,
         with_leader: bool = True,
-    ) -> AnyMessage:
+    ) -> MessageT:
         content = await self._connections.call(
             endpoint, _path(call), encode(request), timeout_s=timeout_s, with_leader=with_leader
         )
-        if len(content) > LARGE_BYTES:
+        if len(content) > MAX_INLINE_DECODE_BYTES:
             # The response may contain the whole store, and decoding it would block the event loop.
             return await in_thread(_decode, content, kind)
         return _decode(content, kind)
@@ -395,7 +410,7 @@ def _digest(response: RangeResponse) -> str:
     return hasher.hexdigest()
 
 
-def _decode(content: bytes, kind: type[AnyMessage]) -> AnyMessage:
+def _decode(content: bytes, kind: type[MessageT]) -> MessageT:
     try:
         return decode(content, kind)
     except ValueError as error:

@@ -23,12 +23,12 @@ CONNECT_TIMEOUT_S = 0.25
 IDLE_TIMEOUT_S = 60.0
 """Seconds after which an idle connection is closed."""
 
-LATE_RESPONSE_S = 2.0
+LATE_RESPONSE_GRACE_S = 2.0
 """Seconds that a connection waits for the response after its caller gave up, so that it can be reused.
 
 A handshake costs as much as several requests. Without reuse, each late response would make a slow member slower."""
 
-LATE_HANDSHAKE_S = 4.0
+LATE_HANDSHAKE_GRACE_S = 4.0
 """Seconds that a handshake continues after its caller gave up. Otherwise a busy member would complete none."""
 
 _PREFIX_BYTES = 5
@@ -64,13 +64,13 @@ class ConnectionPool:
 
     async def acquire(self, endpoint: str, timeout_s: float = math.inf) -> Connection:
         """Acquire a connection for one request; release it with `release`. Raises NotSent."""
-        for answered in [one for one in self._late if one.is_free]:
+        for answered in [one for one in self._late if one.is_reusable]:
             self._end_wait(answered)
         for number in range(len(self._idle) - 1, -1, -1):
             _, other, connection = self._idle[number]
             if other == endpoint:
                 del self._idle[number]
-                if connection.is_free:
+                if connection.is_reusable:
                     self._used.add(connection)
                     return connection
                 connection.close()
@@ -105,7 +105,7 @@ class ConnectionPool:
     async def _open(self, endpoint: str, reached: asyncio.Event) -> Connection:
         address = urlsplit(endpoint)
         tls = self._tls if address.scheme == "https" else None
-        async with asyncio.timeout(self.connect_s + LATE_HANDSHAKE_S):
+        async with asyncio.timeout(self.connect_s + LATE_HANDSHAKE_GRACE_S):
             return await Connection.open(address.hostname or "", address.port or 0, tls, reached)
 
     def _end_handshake(self, opening: asyncio.Task[Connection]) -> None:
@@ -120,7 +120,7 @@ class ConnectionPool:
         """Return a connection to the pool. Close it unless its request is done or only awaits the response."""
         self._used.discard(connection)
         if connection.awaits_response and not self._is_closed:
-            timer = asyncio.get_running_loop().call_later(LATE_RESPONSE_S, self._end_wait, connection)
+            timer = asyncio.get_running_loop().call_later(LATE_RESPONSE_GRACE_S, self._end_wait, connection)
             self._late[connection] = endpoint, timer
         else:
             self._keep_if_free(endpoint, connection)
@@ -132,7 +132,7 @@ class ConnectionPool:
 
     def _keep_if_free(self, endpoint: str, connection: Connection) -> None:
         now = asyncio.get_running_loop().time()
-        if connection.is_free and not self._is_closed:
+        if connection.is_reusable and not self._is_closed:
             self._idle.append((now, endpoint, connection))
         else:
             connection.close()

@@ -33,18 +33,18 @@ _BRANCH, _LEAF = 1, 2
 _APPLIED: Final = b"consistent_index"
 
 
-class UnreadableData(Exception):
+class UnreadableDataFile(Exception):
     """Raised if the data file is missing or corrupt."""
 
 
-def data_file(data_dir: Path) -> Path:
+def data_file_path(data_dir: Path) -> Path:
     """Return the path of a member's data file."""
     return data_dir / "member" / "snap" / "db"
 
 
 def read_applied_index(data_dir: Path) -> int:
-    """Return the index of the last Raft entry applied to the data file. Raises UnreadableData."""
-    with _open_tree(data_file(data_dir)) as tree:
+    """Return the index of the last Raft entry applied to the data file. Raises UnreadableDataFile."""
+    with _open_tree(data_file_path(data_dir)) as tree:
         return tree.unpack(_NUMBER, tree.values(tree.bucket(b"meta"))[_APPLIED])[0]
 
 
@@ -58,19 +58,19 @@ def has_mismatched_wal(data_dir: Path, member: str = "") -> bool:
         if member and has_wrong_member_id(end, member):
             return True
         return end is not None and read_applied_index(data_dir) > end.last_entry
-    except (UnreadableWal, UnreadableData):
+    except (UnreadableWal, UnreadableDataFile):
         return False  # etcd reports such corruption when it starts
 
 
 def copy_for_new_cluster(source: Path, target: Path) -> None:
     """Create the data directory `target` with the keys and revisions of `source`, but no members or WAL.
 
-    `etcdutl snapshot restore` makes the same changes. Raises UnreadableData and OSError.
+    `etcdutl snapshot restore` makes the same changes. Raises UnreadableDataFile and OSError.
     """
-    path = data_file(target)
+    path = data_file_path(target)
     target.mkdir(mode=0o700)
     create_directory(path.parent)
-    shutil.copy(data_file(source), path)
+    shutil.copy(data_file_path(source), path)
     with _open_tree(path, write=True) as tree:
         for name in tree.buckets.keys() & {b"members", b"members_removed", b"alarm"}:
             at = tree.bucket(name)
@@ -137,7 +137,7 @@ def _open_tree(path: Path, *, write: bool = False) -> Iterator[_Tree]:
         with path.open("r+b" if write else "rb") as file:
             yield _Tree(file.fileno())
     except (OSError, ValueError, KeyError, OverflowError, struct.error) as problem:
-        raise UnreadableData(f"the data file is missing or damaged ({problem})") from problem
+        raise UnreadableDataFile(f"the data file is missing or damaged ({problem})") from problem
 
 
 def _fnv1a(data: bytes) -> int:

@@ -1,13 +1,13 @@
 """Errors of etcd calls, and which of them prove that the request was not executed.
 
-`NOT_EXECUTED` is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to Raft, no
+`NOT_EXECUTED_MESSAGES` is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to Raft, no
 error proves anything: the proposal may still commit long after the response. This applies to "request timed out" in all
 its forms, "leader changed", "server stopped", "request cancelled" and a closed connection inside etcd.
 """
 
 from __future__ import annotations
 
-NOT_EXECUTED = frozenset(
+NOT_EXECUTED_MESSAGES = frozenset(
     {
         "etcdserver: no leader",  # from the check of `hasleader` before the call, never from raft
         "etcdserver: rpc not supported for learner",  # from the check before the call
@@ -52,7 +52,7 @@ class Refused(EtcdError):
         super().__init__(f"{message} (code {code})")
         self.code = code
         self.message = message
-        self.proves_not_executed = message in NOT_EXECUTED
+        self.proves_not_executed = message in NOT_EXECUTED_MESSAGES
         self.is_final = code not in _OF_ONE_MEMBER and not self.proves_not_executed
 
     @property

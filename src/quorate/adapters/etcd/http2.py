@@ -82,7 +82,7 @@ class Connection(asyncio.Protocol):
         return connection
 
     @property
-    def is_free(self) -> bool:
+    def is_reusable(self) -> bool:
         """Return True if the connection can carry another request."""
         return self._ended and not (self._unsent or self._problem or self._is_last_request)
 

@@ -11,7 +11,7 @@ from typing import Annotated, Literal
 from quorate.adapters.etcd.protobuf import Message
 
 
-class Header(Message, frozen=True):
+class ResponseHeader(Message, frozen=True):
     """The header of every etcd response. `revision` is the store's current revision."""
 
     cluster_id: Annotated[int, 1] = 0
@@ -19,13 +19,13 @@ class Header(Message, frozen=True):
     revision: Annotated[int, 3] = 0
 
 
-class HeaderResponse(Message, frozen=True):
+class HeaderOnlyResponse(Message, frozen=True):
     """A response of which only the header is used."""
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
 
 
-class Empty(Message, frozen=True):
+class EmptyRequest(Message, frozen=True):
     """A request without content."""
 
 
@@ -55,7 +55,7 @@ class RangeRequest(Message, frozen=True):
 class RangeResponse(Message, frozen=True):
     """The keys of a range, sorted by name."""
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
     kvs: Annotated[tuple[StoredKey, ...], 2] = ()
 
 
@@ -110,7 +110,7 @@ class TxnResponse(Message, frozen=True):
     `succeeded` is True if all compares held. `responses` are the results of the executed operations, in order.
     """
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
     succeeded: Annotated[bool, 2] = False
     responses: Annotated[tuple[ResponseOp, ...], 3] = ()
 
@@ -124,7 +124,7 @@ class CompactionRequest(Message, frozen=True):
 # Watches
 
 
-class WatchCreate(Message, frozen=True):
+class WatchCreateRequest(Message, frozen=True):
     """Watch a key range from `start_revision`. With `fragment`, etcd may split a large response."""
 
     key: Annotated[bytes, 1]
@@ -137,7 +137,7 @@ class WatchCreate(Message, frozen=True):
 class WatchRequest(Message, frozen=True):
     """The request that creates a watch. Quorate sends nothing else on its stream."""
 
-    create_request: Annotated[WatchCreate, 1]
+    create_request: Annotated[WatchCreateRequest, 1]
 
 
 class Event(Message, frozen=True):
@@ -150,7 +150,7 @@ class Event(Message, frozen=True):
 class WatchResponse(Message, frozen=True):
     """One message of a watch stream: creation, cancellation, events, or else a progress notification."""
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
     created: Annotated[bool, 3] = False
     canceled: Annotated[bool, 4] = False
     compact_revision: Annotated[int, 5] = 0
@@ -162,10 +162,10 @@ class WatchResponse(Message, frozen=True):
 # Members and maintenance
 
 
-class Status(Message, frozen=True):
+class StatusResponse(Message, frozen=True):
     """The status that one member of etcd reports about itself. `leader` is 0 if the member knows no leader."""
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
     version: Annotated[str, 2] = ""
     dbSize: Annotated[int, 3] = 0  # noqa: N815 - etcd's name
     dbSizeInUse: Annotated[int, 9] = 0  # noqa: N815
@@ -189,7 +189,7 @@ class Member(Message, frozen=True):
 class MemberListResponse(Message, frozen=True):
     """All etcd members, both voters and learners."""
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
     members: Annotated[tuple[Member, ...], 2] = ()
 
 
@@ -203,7 +203,7 @@ class MemberAddRequest(Message, frozen=True):
 class MemberAddResponse(Message, frozen=True):
     """The newly added member, and the list of all members."""
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
     member: Annotated[Member, 2] = Member()
     members: Annotated[tuple[Member, ...], 3] = ()
 
@@ -239,5 +239,5 @@ class AlarmRequest(Message, frozen=True):
 class AlarmResponse(Message, frozen=True):
     """The active etcd alarms."""
 
-    header: Annotated[Header, 1] = Header()
+    header: Annotated[ResponseHeader, 1] = ResponseHeader()
     alarms: Annotated[tuple[Alarm, ...], 2] = ()

@@ -17,9 +17,9 @@ from quorate.model.base import DECODING_ERRORS, CorruptData, LocalValue, decode,
 from quorate.model.quorum.etcd_versions import format_version, numbers
 from quorate.model.quorum.witness_host import WitnessStatus
 
-TIMEOUT_S: Final = 1.0
+ROUND_TRIP_TIMEOUT_S: Final = 1.0
 """Timeout for each of a request's three round trips. It exceeds the `connect_limit_s` of every profile."""
-MAX_BYTES: Final = 1 << 20
+MAX_RESPONSE_BYTES: Final = 1 << 20
 
 
 class _PeerMember(msgspec.Struct, frozen=True, kw_only=True):
@@ -95,10 +95,10 @@ class PeerClient:
         request = HttpRequest(
             "GET",
             url,
-            timeout_s=3 * TIMEOUT_S,
-            connect_timeout_s=TIMEOUT_S,
-            read_timeout_s=TIMEOUT_S,
-            max_bytes=MAX_BYTES,
+            timeout_s=3 * ROUND_TRIP_TIMEOUT_S,
+            connect_timeout_s=ROUND_TRIP_TIMEOUT_S,
+            read_timeout_s=ROUND_TRIP_TIMEOUT_S,
+            max_bytes=MAX_RESPONSE_BYTES,
         )
         try:
             response = await self._client.send(request)

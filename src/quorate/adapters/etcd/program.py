@@ -1,6 +1,6 @@
 """The binary, settings and command line of an etcd member. The sentinel starts and stops the process.
 
-Nobody configures etcd by hand. `argv` sets every flag that Quorate depends on, because a default that changes between
+Nobody configures etcd by hand. `etcd_argv` sets every flag that Quorate depends on, because a default that changes between
 releases could break Quorate's guarantees. etcd 3.7 renames three of them.
 """
 
@@ -15,11 +15,11 @@ from typing import Literal
 from quorate.model.base import LocalValue
 from quorate.model.quorum.etcd_versions import numbers
 
-BINARY_ENVIRONMENT = "QUORATE_ETCD"
+ETCD_BINARY_ENV_VAR = "QUORATE_ETCD"
 BUNDLED_BINARY = Path(sys.prefix) / "bin" / "etcd"
 """The etcd bundled with this version of Quorate. Installing a later package does not replace it."""
 
-PROGRESS_INTERVAL_MS = 400
+WATCH_PROGRESS_INTERVAL_MS = 400
 """Interval of progress notifications on an idle watch. `store.WATCH_IDLE_TIMEOUT_S` is longer, so one may be late."""
 
 MAX_TXN_OPS = 2048
@@ -28,7 +28,7 @@ MAX_TXN_OPS = 2048
 MAX_REQUEST_BYTES = 1_572_864
 """Maximum request size: etcd's default, pinned because the writer relies on it when splitting at 1 MiB."""
 
-QUOTA_BYTES = 2 * 1024**3
+QUOTA_BACKEND_BYTES = 2 * 1024**3
 """Backend size in bytes above which etcd raises the NOSPACE alarm.
 
 Quorate's data take a few MiB. The rest is history that awaits compaction."""
@@ -39,7 +39,7 @@ SNAPSHOT_COUNT = 1_000
 etcd's default of 100,000 suits far larger machines. After the first snapshot, an empty member receives a snapshot
 instead of log entries. That code path should run daily, not yearly, so that its bugs are found."""
 
-BATCH_INTERVAL_MS = 500
+BACKEND_BATCH_INTERVAL_MS = 500
 """Interval at which etcd commits to its backend database. A change is already durable once it is in the WAL."""
 
 
@@ -75,7 +75,7 @@ class MemberSettings(LocalValue):
     Two members on one machine need this setting, because the kernel then sends from the address of the receiver.
     """
     max_txn_ops: int = MAX_TXN_OPS
-    quota_bytes: int = QUOTA_BYTES
+    quota_bytes: int = QUOTA_BACKEND_BYTES
     snapshot_count: int = SNAPSHOT_COUNT
 
     def __post_init__(self) -> None:
@@ -86,11 +86,11 @@ class MemberSettings(LocalValue):
             raise ValueError(f"member {self.name} is missing from its own initial cluster")
 
 
-class EtcdMissing(Exception):
+class EtcdBinaryNotFound(Exception):
     """Raised if this machine has no etcd binary. The message says what to install."""
 
 
-def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
+def etcd_argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
     """Return an etcd member's command line. `version` is the binary's version, or empty if unknown."""
     is_new = numbers(version) >= (3, 7)
     prefix = "" if is_new else "experimental-"
@@ -112,14 +112,14 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
         "pre-vote": "true",
         "strict-reconfig-check": "true",
         "snapshot-count": str(settings.snapshot_count),
-        "backend-batch-interval": f"{BATCH_INTERVAL_MS}ms",
+        "backend-batch-interval": f"{BACKEND_BATCH_INTERVAL_MS}ms",
         "quota-backend-bytes": str(settings.quota_bytes),
         "max-txn-ops": str(settings.max_txn_ops),
         "max-request-bytes": str(MAX_REQUEST_BYTES),
         # The daemon triggers compaction, because only it knows which history the watches still need.
         "auto-compaction-retention": "0",
         **({"feature-gates": "InitialCorruptCheck=true"} if is_new else {f"{prefix}initial-corrupt-check": "true"}),
-        f"{prefix}watch-progress-notify-interval": f"{PROGRESS_INTERVAL_MS}ms",
+        f"{prefix}watch-progress-notify-interval": f"{WATCH_PROGRESS_INTERVAL_MS}ms",
         "logger": "zap",
         "log-outputs": "stderr",
         # etcd logs a warning for every request slower than 0.1 s, which would flood the log on a slow machine.
@@ -131,26 +131,26 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
     return [str(binary), *(f"--{flag}={value}" for flag, value in flags.items())]
 
 
-def command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
+def etcd_launch_command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
     """Return an etcd member's command line, prefixed with Go runtime settings that save CPU and memory.
 
     With GOMAXPROCS=1, an idle leader uses a quarter less CPU time. GOGC=25 halves the memory (decision 0205).
     """
-    return ("/usr/bin/env", "GOMAXPROCS=1", "GOGC=25", *argv(settings, binary, version))
+    return ("/usr/bin/env", "GOMAXPROCS=1", "GOGC=25", *etcd_argv(settings, binary, version))
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:
-    """Return the etcd binary: $QUORATE_ETCD, else the bundled one, else that in PATH. Raises EtcdMissing."""
-    named = environment.get(BINARY_ENVIRONMENT)
+    """Return the etcd binary: $QUORATE_ETCD, else the bundled one, else that in PATH. Raises EtcdBinaryNotFound."""
+    named = environment.get(ETCD_BINARY_ENV_VAR)
     # `which` also checks that the file may be executed
     found = shutil.which(named or BUNDLED_BINARY)
     if found is None and not named:
         found = shutil.which("etcd", path=environment.get("PATH"))
     if found is None:
         missing = (
-            f"{BINARY_ENVIRONMENT} names {named}, which cannot be executed" if named else "no etcd binary was found"
+            f"{ETCD_BINARY_ENV_VAR} names {named}, which cannot be executed" if named else "no etcd binary was found"
         )
-        raise EtcdMissing(f"{missing}: install etcd, or set {BINARY_ENVIRONMENT} to the path of an etcd binary")
+        raise EtcdBinaryNotFound(f"{missing}: install etcd, or set {ETCD_BINARY_ENV_VAR} to the path of an etcd binary")
     return Path(found)
 
 

@@ -19,7 +19,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeVar, get_args, get_origi
 
 import msgspec
 
-AnyMessage = TypeVar("AnyMessage", bound="Message")
+MessageT = TypeVar("AnyMessage", bound="Message")
 
 _VARINT, _BYTES = 0, 2
 """The two wire types that etcd uses: varint and length-delimited."""
@@ -59,7 +59,7 @@ def encode(message: Message) -> bytes:
     return b"".join(parts)
 
 
-def decode(data: bytes, kind: type[AnyMessage]) -> AnyMessage:
+def decode(data: bytes, kind: type[MessageT]) -> MessageT:
     """Parse `data` as a message of type `kind`. Raises ValueError."""
     try:
         return _decode(data, kind, 0, len(data))
@@ -67,7 +67,7 @@ def decode(data: bytes, kind: type[AnyMessage]) -> AnyMessage:
         raise ValueError(f"this is no {kind.__name__}: {error}") from error
 
 
-def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessage:
+def _decode(data: bytes, kind: type[MessageT], at: int, end: int) -> MessageT:
     """Parse the message in `data[at:end]`. Helpers are inlined for speed: a read has one message per key."""
     readers, values, repeated = _readers(kind), dict[str, Any](), dict[str, list[Any]]()
     while at < end:

@@ -47,7 +47,7 @@ from quorate.runtime.threads import in_thread
 WATCH_IDLE_TIMEOUT_S = 1.0
 """Seconds without a message after which a watch reconnects to another endpoint.
 
-This spans several progress notifications (`program.PROGRESS_INTERVAL_MS`)."""
+This spans several progress notifications (`program.WATCH_PROGRESS_INTERVAL_MS`)."""
 
 MAX_WATCH_LAG_S = 2.0
 """Seconds that a watch may lag behind the revision of reads before it reconnects to another endpoint."""
@@ -58,7 +58,7 @@ _NEVER_WRITTEN = RequestOp(request_delete_range=DeleteRangeRequest(b"\xff"))
 It is in the branch that is never taken, and its key is invalid UTF-8, so it cannot be a Quorate key."""
 
 
-ATTEMPT_FRACTION = 0.4
+READ_ATTEMPT_TIMEOUT_RATIO = 0.4
 """Share of a read's timeout for one attempt, so that two endpoints can be tried."""
 
 
@@ -92,14 +92,17 @@ class EtcdStore:
         )
         try:
             # Large responses are slow, so a longer timeout also gives each attempt more time.
-            attempt_s = ATTEMPT_FRACTION * timeout_s
+            attempt_s = READ_ATTEMPT_TIMEOUT_RATIO * timeout_s
             txn_response = await self._etcd_client.txn(
                 request, timeout_s=timeout_s, repeatable=True, attempt_s=attempt_s
             )
         except EtcdError as error:
             raise _store_error(error, default_error=StoreUnavailable) from error
         position = self._position_of(txn_response)
-        if sum(len(part.response_range.kvs) for part in txn_response.responses if part.response_range) > MANY_ITEMS:
+        if (
+            sum(len(part.response_range.kvs) for part in txn_response.responses if part.response_range)
+            > MAX_INLINE_DECODE_KEYS
+        ):
             return StoreSnapshot(position, await in_thread(_items, txn_response))
         return StoreSnapshot(position, _items(txn_response))
 
@@ -140,9 +143,9 @@ class EtcdStore:
                         yield batch
             except WatchBroken as error:
                 if not error.same_endpoint:
-                    self._etcd_client.avoid(endpoint)
+                    self._etcd_client.deprioritize(endpoint)
             except EtcdError:
-                self._etcd_client.avoid(endpoint)
+                self._etcd_client.deprioritize(endpoint)
                 await asyncio.sleep(self._etcd_client.retry_pause_s)
 
     async def compact(self, revision: int) -> None:
@@ -200,7 +203,7 @@ def _compare(guard: Guard) -> Compare:
             return Compare(key, "VALUE", value=value)
 
 
-MANY_ITEMS = 5000
+MAX_INLINE_DECODE_KEYS = 5000
 """Number of keys above which a response is converted in a thread."""
 
 

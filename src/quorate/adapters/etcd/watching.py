@@ -19,7 +19,7 @@ harmless.
 from __future__ import annotations
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.messages import Event, WatchCreate, WatchResponse
+from quorate.adapters.etcd.messages import Event, WatchCreateRequest, WatchResponse
 from quorate.model.records import Position, WatchBatch, WatchEvent
 from quorate.ports.store import Compacted
 
@@ -44,12 +44,12 @@ class WatchState:
         self._starts_one_earlier = False
         self._lag_start: tuple[int, float] | None = None
 
-    def start_request(self) -> WatchCreate:
+    def start_request(self) -> WatchCreateRequest:
         """Return the request that resumes the watch on a new stream."""
         self._events.clear()
         self._lag_start = None
         is_from_now_on = self.revision > 0 and not self._starts_one_earlier
-        return WatchCreate(
+        return WatchCreateRequest(
             key=encode_key(self._prefix) or b"\0",
             range_end=range_end(self._prefix),
             start_revision=0 if is_from_now_on else max(self.revision, 1),

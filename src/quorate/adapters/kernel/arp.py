@@ -12,9 +12,9 @@ from typing import Final
 from quorate.runtime.netlink import address_bytes, address_text
 
 ETHER_TYPE: Final = 0x0806
-BROADCAST: Final = b"\xff" * 6
-REQUEST: Final = 1
-REPLY: Final = 2
+BROADCAST_MAC: Final = b"\xff" * 6
+ARPOP_REQUEST: Final = 1
+ARPOP_REPLY: Final = 2
 
 _FRAME = struct.Struct(">6s6sHHHBBH6s4s6s4s")
 _KIND: Final = (ETHER_TYPE, 1, 0x0800, 6, 4)
@@ -34,15 +34,17 @@ class ArpPacket:
 
 def build_probe(hardware: bytes, address: str) -> bytes:
     """Build an ARP probe, whose sender IP is 0.0.0.0 so that it updates no ARP cache (RFC 5227 section 1.1)."""
-    return _build(ArpPacket(REQUEST, hardware, "0.0.0.0", bytes(6), address))  # noqa: S104 - no address, not all
+    return _build(ArpPacket(ARPOP_REQUEST, hardware, "0.0.0.0", bytes(6), address))  # noqa: S104 - no address, not all
 
 
-def build_announcement(hardware: bytes, address: str, operation: int = REQUEST) -> bytes:
+def build_announcement(hardware: bytes, address: str, operation: int = ARPOP_REQUEST) -> bytes:
     """Build a gratuitous ARP packet (RFC 5227 section 1.1).
 
     Some neighbors accept it only as a request, others only as a reply.
     """
-    return _build(ArpPacket(operation, hardware, address, bytes(6) if operation == REQUEST else BROADCAST, address))
+    return _build(
+        ArpPacket(operation, hardware, address, bytes(6) if operation == ARPOP_REQUEST else BROADCAST_MAC, address)
+    )
 
 
 def parse(frame: bytes) -> ArpPacket | None:
@@ -57,7 +59,7 @@ def parse(frame: bytes) -> ArpPacket | None:
 
 def build_announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
     """Build a gratuitous ARP request and a gratuitous ARP reply for an address."""
-    return build_announcement(hardware, address, REQUEST), build_announcement(hardware, address, REPLY)
+    return build_announcement(hardware, address, ARPOP_REQUEST), build_announcement(hardware, address, ARPOP_REPLY)
 
 
 def parse_claim(frame: bytes) -> tuple[str, bytes] | None:
@@ -75,4 +77,4 @@ def parse_claim(frame: bytes) -> tuple[str, bytes] | None:
 def _build(packet: ArpPacket) -> bytes:
     sender = packet.sender_hardware, address_bytes(packet.sender_address)
     target = packet.target_hardware, address_bytes(packet.target_address)
-    return _FRAME.pack(BROADCAST, packet.sender_hardware, *_KIND, packet.operation, *sender, *target)
+    return _FRAME.pack(BROADCAST_MAC, packet.sender_hardware, *_KIND, packet.operation, *sender, *target)

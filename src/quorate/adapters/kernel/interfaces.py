@@ -212,7 +212,7 @@ def delete_address(interface_index: int, address: str, prefix_length: int) -> bo
         return route.delete_address(InterfaceAddress(interface_index, address, prefix_length))
 
 
-def links_and_addresses() -> tuple[list[Link], list[InterfaceAddress]] | None:
+def list_links_and_addresses() -> tuple[list[Link], list[InterfaceAddress]] | None:
     """Return this machine's interfaces and addresses, or None if the netlink query fails."""
     try:
         with contextlib.closing(RouteSocket()) as route:

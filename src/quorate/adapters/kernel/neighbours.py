@@ -26,12 +26,12 @@ from quorate.runtime.netlink import address_bytes, address_text
 from quorate.runtime.threads import start_thread
 
 PROBE_COUNT: Final = 3
-ANNOUNCE_AFTER_S: Final = (0.0, 0.1, 0.5, 1.0, 2.0)
+ANNOUNCE_SCHEDULE_S: Final = (0.0, 0.1, 0.5, 1.0, 2.0)
 """Times of the announcements, in seconds after the address starts.
 
 They are repeated because hosts and switches may miss the first ones while a port comes up."""
 
-IDLE_TIMEOUT_S: Final = 5.0
+SOCKET_IDLE_TIMEOUT_S: Final = 5.0
 """Maximum time in seconds that an idle socket stays open for the next probe."""
 _FRAMES_PER_READ: Final = 100
 """Maximum frames read per event loop iteration, so that a busy network starves nothing else."""
@@ -50,7 +50,7 @@ class _Protocol(Protocol):
     def parse_claim(self, frame: bytes) -> tuple[str, bytes] | None: ...
 
 
-class Neighbours:
+class AddressProber:
     """Detects IP address conflicts and announces addresses, with ARP or NDP. Use it from one event loop.
 
     With `ignores_probes`, another machine's probe is not a conflict, so several nodes can probe concurrently.
@@ -85,7 +85,7 @@ class Neighbours:
         interface_name: str,
         address: str,
         may_announce: Callable[[], bool],
-        times_s: tuple[float, ...] = ANNOUNCE_AFTER_S,
+        times_s: tuple[float, ...] = ANNOUNCE_SCHEDULE_S,
     ) -> None:
         """Announce the address at each of `times_s`, as long as `may_announce` returns True.
 
@@ -120,7 +120,7 @@ class Neighbours:
         finally:
             packets.users -= 1
             if not packets.users:
-                asyncio.get_running_loop().call_later(IDLE_TIMEOUT_S, self._close_unused, key, packets)
+                asyncio.get_running_loop().call_later(SOCKET_IDLE_TIMEOUT_S, self._close_unused, key, packets)
 
     def _close_unused(self, key: tuple[str, _Protocol], packets: _PacketSocket) -> None:
         if not packets.users:

@@ -4,9 +4,9 @@
 renewal extends the lease for all addresses. Without renewals, the lease's set element times out and the addresses are
 blocked, even if no Quorate process is left.
 
-    GuardError
-    ├── GuardMissing     a table or set does not exist: never installed, or flushed by an administrator; install again
-    └── GuardRefused     the kernel refuses (no permission, no nf_tables); retrying will not help
+    AddressGuardError
+    ├── AddressGuardMissing     a table or set does not exist: never installed, or flushed by an administrator; install again
+    └── AddressGuardRefused     the kernel refuses (no permission, no nf_tables); retrying will not help
 
 The sentinel installs, renews and revokes the guard. Resource hosts add and remove addresses. The tables stay in the
 kernel when these processes exit. Standard library only: the sentinel loads this module.
@@ -23,32 +23,32 @@ from typing import Final
 from quorate.adapters.kernel import packet_filter_rules as rules
 from quorate.runtime import netlink
 
-DEFAULT_TABLE: Final = "quorate"
+DEFAULT_NFT_TABLE: Final = "quorate"
 _NETLINK_NETFILTER: Final = 12
 _RECEIVE_BYTES: Final = 1 << 16
 
 
-class GuardError(Exception):
+class AddressGuardError(Exception):
     """The base class of errors from the nftables filter that protects virtual IPs (the address guard)."""
 
 
-class GuardMissing(GuardError):
+class AddressGuardMissing(AddressGuardError):
     """Raised if an nftables table, set or element of the virtual IP filter does not exist."""
 
 
-class GuardRefused(GuardError):
+class AddressGuardRefused(AddressGuardError):
     """Raised if the kernel rejects an nftables change, for example for lack of permission."""
 
 
 class _FilterTable:
     def __init__(self, table: str) -> None:
-        """Open a netfilter netlink socket. Raises GuardRefused."""
+        """Open a netfilter netlink socket. Raises AddressGuardRefused."""
         self._table = table
         try:
             self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER)
             self._socket.bind((0, 0))
         except OSError as problem:
-            raise GuardRefused(f"a netfilter socket cannot be opened: {problem}") from problem
+            raise AddressGuardRefused(f"a netfilter socket cannot be opened: {problem}") from problem
 
     def close(self) -> None:
         """Close the socket. The table stays active in the kernel."""
@@ -56,18 +56,18 @@ class _FilterTable:
 
     def remove(self) -> None:
         """Delete the table with its content. Do nothing if it does not exist."""
-        for family in rules.FAMILIES:
-            self._try_commit([rules.remove_message(self._table, family)])
+        for family in rules.NFT_FAMILIES:
+            self._try_commit([rules.build_delete_table_message(self._table, family)])
 
-    def _try_commit(self, entries: Iterable[rules.Entry]) -> bool:
-        """Commit an nftables batch. Return False if the kernel reports ENOENT. Raises GuardRefused."""
+    def _try_commit(self, entries: Iterable[rules.BatchMessage]) -> bool:
+        """Commit an nftables batch. Return False if the kernel reports ENOENT. Raises AddressGuardRefused."""
         try:
             self._commit(entries)
-        except GuardMissing:
+        except AddressGuardMissing:
             return False
         return True
 
-    def _commit(self, entries: Iterable[rules.Entry]) -> None:
+    def _commit(self, entries: Iterable[rules.BatchMessage]) -> None:
         for message in self._exchange(rules.build_batch(entries), until_done=False):
             if message.kind == netlink.ERROR and message.error_number:
                 raise self._error(message.error_number)
@@ -87,64 +87,68 @@ class _FilterTable:
             if until_done and messages and messages[-1].kind in (netlink.DONE, netlink.ERROR):
                 return messages
 
-    def _error(self, number: int) -> GuardError:
+    def _error(self, number: int) -> AddressGuardError:
         if number == errno.ENOENT:
-            return GuardMissing(f"the address guard {self._table} is missing or incomplete in the kernel")
-        return GuardRefused(f"the kernel refuses to change the address guard: {os.strerror(number)}")
+            return AddressGuardMissing(f"the address guard {self._table} is missing or incomplete in the kernel")
+        return AddressGuardRefused(f"the kernel refuses to change the address guard: {os.strerror(number)}")
 
 
 class AddressGuard(_FilterTable):
     """Manages the nftables filter that blocks this node's virtual IPs unless its lease is valid."""
 
-    def __init__(self, table: str = DEFAULT_TABLE) -> None:
-        """Open a netfilter netlink socket. Raises GuardRefused."""
+    def __init__(self, table: str = DEFAULT_NFT_TABLE) -> None:
+        """Open a netfilter netlink socket. Raises AddressGuardRefused."""
         super().__init__(table)
-        self._families: tuple[int, ...] = rules.FAMILIES
+        self._families: tuple[int, ...] = rules.NFT_FAMILIES
         """The nftables families that the guard covers. Without kernel support for ip6, IPv6 cannot be protected."""
 
     def install(self) -> None:
-        """Create the nftables tables, sets and rules, keeping existing addresses and lease. Raises GuardRefused."""
-        self._commit(rules.install_messages(self._table, rules.FAMILIES_4))
+        """Create the nftables tables, sets and rules, keeping existing addresses and lease. Raises AddressGuardRefused."""
+        self._commit(rules.build_install_messages(self._table, rules.IPV4_FAMILIES))
         try:
-            self._commit(rules.install_messages(self._table, (rules.FAMILY_IP6,)))
-        except GuardError:
-            self._families = rules.FAMILIES_4
+            self._commit(rules.build_install_messages(self._table, (rules.NFPROTO_IPV6,)))
+        except AddressGuardError:
+            self._families = rules.IPV4_FAMILIES
 
     def renew(self, timeout_ms: int) -> None:
-        """Let traffic of the virtual IPs pass for the next `timeout_ms`. Raises GuardMissing, GuardRefused."""
+        """Let traffic of the virtual IPs pass for the next `timeout_ms`. Raises AddressGuardMissing, AddressGuardRefused."""
         if timeout_ms <= 0:
             self.revoke()
             return
-        if self._try_commit(rules.renew_messages(self._table, self._families, timeout_ms)):
+        if self._try_commit(rules.build_renew_messages(self._table, self._families, timeout_ms)):
             return
         # There is no element to replace: this is the first renewal, or the previous lease has expired. The new IPv4 and
         # IPv6 elements may expire a tick apart.
         for family in self._families:
-            if not self._try_commit(rules.renew_messages(self._table, (family,), timeout_ms)):
-                self._commit([rules.grant_message(self._table, family, timeout_ms)])
+            if not self._try_commit(rules.build_renew_messages(self._table, (family,), timeout_ms)):
+                self._commit([rules.build_grant_message(self._table, family, timeout_ms)])
 
     def revoke(self) -> None:
-        """Block all traffic of the virtual IPs immediately. Raises GuardMissing, GuardRefused."""
+        """Block all traffic of the virtual IPs immediately. Raises AddressGuardMissing, AddressGuardRefused."""
         missing = [
-            family for family in self._families if not self._try_commit([rules.revoke_message(self._table, family)])
+            family
+            for family in self._families
+            if not self._try_commit([rules.build_revoke_message(self._table, family)])
         ]
         if missing:
-            self.list_protected()  # raises GuardMissing if the guard is missing, and not only its lease
+            self.list_protected()  # raises AddressGuardMissing if the guard is missing, and not only its lease
 
     def protect(self, address: str) -> None:
-        """Filter an address, so that it is blocked while the node has no lease. Raises GuardMissing, GuardRefused."""
-        self._commit([rules.protect_message(self._table, family, address) for family in rules.families_of(address)])
+        """Filter an address, so that it is blocked while the node has no lease. Raises AddressGuardMissing, AddressGuardRefused."""
+        self._commit(
+            [rules.build_protect_message(self._table, family, address) for family in rules.families_of(address)]
+        )
 
     def unprotect(self, address: str) -> None:
         """Remove an address from the nftables filter. Idempotent. Remove it from its interface first."""
         for family in rules.families_of(address):
-            self._try_commit([rules.unprotect_message(self._table, family, address)])
+            self._try_commit([rules.build_unprotect_message(self._table, family, address)])
 
     def list_protected(self) -> tuple[str, ...]:
-        """Return the virtual IPs in the nftables filter. Raises GuardMissing, GuardRefused."""
+        """Return the virtual IPs in the nftables filter. Raises AddressGuardMissing, AddressGuardRefused."""
         found: list[str] = []
-        for family in set(self._families) - {rules.FAMILY_ARP}:  # `arp` guards the same addresses as `ip`
-            for message in self._exchange(rules.dump_request(self._table, family), until_done=True):
+        for family in set(self._families) - {rules.NFPROTO_ARP}:  # `arp` guards the same addresses as `ip`
+            for message in self._exchange(rules.build_dump_request(self._table, family), until_done=True):
                 if message.kind == netlink.ERROR and message.error_number:
                     raise self._error(message.error_number)
                 if message.kind not in (netlink.ERROR, netlink.DONE):
@@ -152,16 +156,16 @@ class AddressGuard(_FilterTable):
         return tuple(sorted(found))
 
 
-class Isolation(_FilterTable):
+class IsolationFilter(_FilterTable):
     """Temporarily blocks all traffic from and to some addresses. The kernel lifts the block by timeout."""
 
     def block(self, addresses: Iterable[str], timeout_ms: int) -> None:
-        """Block all traffic from and to the addresses for `timeout_ms`. Atomic. Raises GuardRefused."""
+        """Block all traffic from and to the addresses for `timeout_ms`. Atomic. Raises AddressGuardRefused."""
         self.remove()
         known = list(addresses)
-        entries: list[rules.Entry] = []
-        for family in (rules.FAMILY_IP, rules.FAMILY_IP6):
-            own = [one for one in known if (":" in one) == (family == rules.FAMILY_IP6)]
-            entries += rules.isolate_messages(self._table, family, own, timeout_ms) if own else []
+        entries: list[rules.BatchMessage] = []
+        for family in (rules.NFPROTO_IPV4, rules.NFPROTO_IPV6):
+            own = [one for one in known if (":" in one) == (family == rules.NFPROTO_IPV6)]
+            entries += rules.build_isolation_messages(self._table, family, own, timeout_ms) if own else []
         if entries:
             self._commit(entries)

@@ -27,14 +27,14 @@ from typing import Final
 from quorate.runtime import netlink
 from quorate.runtime.netlink import attribute, nested, text
 
-FAMILY_IP: Final = 2
-FAMILY_ARP: Final = 3
-FAMILY_IP6: Final = 10
-FAMILIES_4: Final = (FAMILY_IP, FAMILY_ARP)
-FAMILIES: Final = (*FAMILIES_4, FAMILY_IP6)
-GUARDED: Final = "guarded"
-LEASE: Final = "lease"
-BLOCKED: Final = "blocked"
+NFPROTO_IPV4: Final = 2
+NFPROTO_ARP: Final = 3
+NFPROTO_IPV6: Final = 10
+IPV4_FAMILIES: Final = (NFPROTO_IPV4, NFPROTO_ARP)
+NFT_FAMILIES: Final = (*IPV4_FAMILIES, NFPROTO_IPV6)
+GUARDED_SET_NAME: Final = "guarded"
+LEASE_SET_NAME: Final = "lease"
+BLOCKED_SET_NAME: Final = "blocked"
 
 _SUBSYSTEM: Final = 10
 _BATCH_BEGIN: Final = 0x10
@@ -43,7 +43,7 @@ _NEW_TABLE, _DELETE_TABLE, _NEW_CHAIN, _NEW_RULE, _DELETE_RULE = 0, 2, 3, 6, 8
 _NEW_SET, _NEW_ELEMENT, _GET_ELEMENT, _DELETE_ELEMENT = 9, 12, 13, 14
 _SET_HAS_TIMEOUT: Final = 0x10
 _TYPE_IPV4_ADDRESS, _TYPE_IPV6_ADDRESS, _TYPE_ETHER_TYPE = 7, 8, 10
-_PROTOCOL: Final = {FAMILY_IP: b"\x08\x00", FAMILY_ARP: b"\x08\x06", FAMILY_IP6: b"\x86\xdd"}
+_PROTOCOL: Final = {NFPROTO_IPV4: b"\x08\x00", NFPROTO_ARP: b"\x08\x06", NFPROTO_IPV6: b"\x86\xdd"}
 _DROP, _ACCEPT = 0, 1
 
 
@@ -58,17 +58,17 @@ class _Chain:
 
 
 _CHAINS: Final = {
-    FAMILY_IP: (
+    NFPROTO_IPV4: (
         _Chain("arriving", 0, -310, (16,)),  # prerouting, before raw (-300): destination
         _Chain("leaving", 4, 310, (12,)),  # postrouting, after SNAT (100): source
     ),
-    FAMILY_ARP: (_Chain("leaving", 1, 0, (14, 24)),),  # output: sender, target
-    FAMILY_IP6: (_Chain("arriving", 0, -310, (24,)), _Chain("leaving", 4, 310, (8,))),
+    NFPROTO_ARP: (_Chain("leaving", 1, 0, (14, 24)),),  # output: sender, target
+    NFPROTO_IPV6: (_Chain("arriving", 0, -310, (24,)), _Chain("leaving", 4, 310, (8,))),
 }
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class BatchMessage:
     """One netlink message of an nftables batch."""
 
     family: int
@@ -77,7 +77,7 @@ class Entry:
     body: bytes
 
 
-def build_batch(entries: Iterable[Entry], sequence: int = 1) -> bytes:
+def build_batch(entries: Iterable[BatchMessage], sequence: int = 1) -> bytes:
     """Serialize an atomic batch. The last message requests an ACK; any message may return an error."""
     listed = list(entries)
     parts = [_message(_BATCH_BEGIN, netlink.REQUEST, sequence, 0, b"", _SUBSYSTEM)]
@@ -90,65 +90,69 @@ def build_batch(entries: Iterable[Entry], sequence: int = 1) -> bytes:
 
 def families_of(address: str) -> tuple[int, ...]:
     """Return the nftables families that must guard an address: `ip` and `arp` for IPv4, `ip6` for IPv6."""
-    return (FAMILY_IP6,) if ":" in address else FAMILIES_4
+    return (NFPROTO_IPV6,) if ":" in address else IPV4_FAMILIES
 
 
-def install_messages(table: str, families: Iterable[int]) -> list[Entry]:
+def build_install_messages(table: str, families: Iterable[int]) -> list[BatchMessage]:
     """Return the nftables messages that install the virtual IP filter. Existing set elements are kept."""
-    entries: list[Entry] = []
+    entries: list[BatchMessage] = []
     for family in families:
-        key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == FAMILY_IP6 else (_TYPE_IPV4_ADDRESS, 4)
-        entries.append(Entry(family, _NEW_TABLE, netlink.CREATE, text(1, table)))
-        entries.append(Entry(family, _NEW_SET, netlink.CREATE, _set(table, GUARDED, key_type, key_length, 0, 1)))
-        lease = _set(table, LEASE, _TYPE_ETHER_TYPE, 2, _SET_HAS_TIMEOUT, 2)
-        entries.append(Entry(family, _NEW_SET, netlink.CREATE, lease))
+        key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == NFPROTO_IPV6 else (_TYPE_IPV4_ADDRESS, 4)
+        entries.append(BatchMessage(family, _NEW_TABLE, netlink.CREATE, text(1, table)))
+        entries.append(
+            BatchMessage(family, _NEW_SET, netlink.CREATE, _set(table, GUARDED_SET_NAME, key_type, key_length, 0, 1))
+        )
+        lease = _set(table, LEASE_SET_NAME, _TYPE_ETHER_TYPE, 2, _SET_HAS_TIMEOUT, 2)
+        entries.append(BatchMessage(family, _NEW_SET, netlink.CREATE, lease))
         for chain in _CHAINS[family]:
-            entries.append(Entry(family, _NEW_CHAIN, netlink.CREATE, _chain(table, chain)))
-            entries.append(Entry(family, _DELETE_RULE, 0, text(1, table) + text(2, chain.name)))
+            entries.append(BatchMessage(family, _NEW_CHAIN, netlink.CREATE, _chain(table, chain)))
+            entries.append(BatchMessage(family, _DELETE_RULE, 0, text(1, table) + text(2, chain.name)))
             for offset in chain.offsets:
                 rule = text(1, table) + text(2, chain.name) + nested(4, *_drop_without_lease(offset, key_length))
-                entries.append(Entry(family, _NEW_RULE, netlink.CREATE | netlink.APPEND, rule))
+                entries.append(BatchMessage(family, _NEW_RULE, netlink.CREATE | netlink.APPEND, rule))
     return entries
 
 
-def isolate_messages(table: str, family: int, addresses: Iterable[str], timeout_ms: int) -> list[Entry]:
+def build_isolation_messages(table: str, family: int, addresses: Iterable[str], timeout_ms: int) -> list[BatchMessage]:
     """Return the messages that block all packets from and to these addresses for `timeout_ms` milliseconds.
 
     Each address times out in the kernel. Afterwards the table blocks nothing.
     """
-    key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == FAMILY_IP6 else (_TYPE_IPV4_ADDRESS, 4)
-    source, destination = (8, 24) if family == FAMILY_IP6 else (12, 16)
-    blocked = _elements(table, BLOCKED, [netlink.address_bytes(one) for one in addresses], timeout_ms)
+    key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == NFPROTO_IPV6 else (_TYPE_IPV4_ADDRESS, 4)
+    source, destination = (8, 24) if family == NFPROTO_IPV6 else (12, 16)
+    blocked = _elements(table, BLOCKED_SET_NAME, [netlink.address_bytes(one) for one in addresses], timeout_ms)
     entries = [
-        Entry(family, _NEW_TABLE, netlink.CREATE, text(1, table)),
-        Entry(family, _NEW_SET, netlink.CREATE, _set(table, BLOCKED, key_type, key_length, _SET_HAS_TIMEOUT, 1)),
-        Entry(family, _NEW_ELEMENT, netlink.CREATE, blocked),
+        BatchMessage(family, _NEW_TABLE, netlink.CREATE, text(1, table)),
+        BatchMessage(
+            family, _NEW_SET, netlink.CREATE, _set(table, BLOCKED_SET_NAME, key_type, key_length, _SET_HAS_TIMEOUT, 1)
+        ),
+        BatchMessage(family, _NEW_ELEMENT, netlink.CREATE, blocked),
     ]
     for chain, offset in ((_Chain("arriving", 0, -310, ()), source), (_Chain("leaving", 4, 310, ()), destination)):
         rule = text(1, table) + text(2, chain.name) + nested(4, *_drop_blocked(offset, key_length))
-        entries.append(Entry(family, _NEW_CHAIN, netlink.CREATE, _chain(table, chain)))
-        entries.append(Entry(family, _NEW_RULE, netlink.CREATE | netlink.APPEND, rule))
+        entries.append(BatchMessage(family, _NEW_CHAIN, netlink.CREATE, _chain(table, chain)))
+        entries.append(BatchMessage(family, _NEW_RULE, netlink.CREATE | netlink.APPEND, rule))
     return entries
 
 
-def remove_message(table: str, family: int) -> Entry:
+def build_delete_table_message(table: str, family: int) -> BatchMessage:
     """Return the nftables message that deletes a table and its content."""
-    return Entry(family, _DELETE_TABLE, 0, text(1, table))
+    return BatchMessage(family, _DELETE_TABLE, 0, text(1, table))
 
 
-def grant_message(table: str, family: int, timeout_ms: int) -> Entry:
+def build_grant_message(table: str, family: int, timeout_ms: int) -> BatchMessage:
     """Return the nftables message that lets traffic of the virtual IPs pass for `timeout_ms`."""
-    body = _elements(table, LEASE, [_PROTOCOL[family]], timeout_ms)
-    return Entry(family, _NEW_ELEMENT, netlink.CREATE, body)
+    body = _elements(table, LEASE_SET_NAME, [_PROTOCOL[family]], timeout_ms)
+    return BatchMessage(family, _NEW_ELEMENT, netlink.CREATE, body)
 
 
 @functools.cache  # the message is part of every renewal
-def revoke_message(table: str, family: int) -> Entry:
+def build_revoke_message(table: str, family: int) -> BatchMessage:
     """Return the nftables message that immediately blocks all virtual IPs of an address family."""
-    return Entry(family, _DELETE_ELEMENT, 0, _elements(table, LEASE, [_PROTOCOL[family]]))
+    return BatchMessage(family, _DELETE_ELEMENT, 0, _elements(table, LEASE_SET_NAME, [_PROTOCOL[family]]))
 
 
-def renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list[Entry]:
+def build_renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list[BatchMessage]:
     """Return the nftables messages that extend the time for which virtual IPs pass to `timeout_ms` from now.
 
     They replace the element of the `lease` set. Send them in one batch, so that no packet sees the set empty.
@@ -156,28 +160,32 @@ def renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list
     return [
         entry
         for family in families
-        for entry in (revoke_message(table, family), grant_message(table, family, timeout_ms))
+        for entry in (build_revoke_message(table, family), build_grant_message(table, family, timeout_ms))
     ]
 
 
-def protect_message(table: str, family: int, address: str) -> Entry:
+def build_protect_message(table: str, family: int, address: str) -> BatchMessage:
     """Return the nftables message that adds a virtual IP to the set that is blocked without a lease."""
-    return Entry(family, _NEW_ELEMENT, netlink.CREATE, _elements(table, GUARDED, [netlink.address_bytes(address)]))
+    return BatchMessage(
+        family, _NEW_ELEMENT, netlink.CREATE, _elements(table, GUARDED_SET_NAME, [netlink.address_bytes(address)])
+    )
 
 
-def unprotect_message(table: str, family: int, address: str) -> Entry:
+def build_unprotect_message(table: str, family: int, address: str) -> BatchMessage:
     """Return the nftables message that removes a virtual IP from the set that is blocked without a lease."""
-    return Entry(family, _DELETE_ELEMENT, 0, _elements(table, GUARDED, [netlink.address_bytes(address)]))
+    return BatchMessage(
+        family, _DELETE_ELEMENT, 0, _elements(table, GUARDED_SET_NAME, [netlink.address_bytes(address)])
+    )
 
 
-def dump_request(table: str, family: int) -> bytes:
+def build_dump_request(table: str, family: int) -> bytes:
     """Return the netlink request that lists the filtered virtual IPs of an address family."""
     kind = (_SUBSYSTEM << 8) | _GET_ELEMENT
-    return _message(kind, netlink.REQUEST | netlink.DUMP, 1, family, text(1, table) + text(2, GUARDED))
+    return _message(kind, netlink.REQUEST | netlink.DUMP, 1, family, text(1, table) + text(2, GUARDED_SET_NAME))
 
 
 def parse_dump(message: netlink.Message) -> list[str]:
-    """Parse the addresses in one reply to `dump_request`."""
+    """Parse the addresses in one reply to `build_dump_request`."""
     listed = netlink.attributes(message.body[4:]).get(3, b"")
     keys = (netlink.attributes(element).get(1, b"") for _, element in netlink.attribute_list(listed))
     return [netlink.address_text(netlink.attributes(key)[1]) for key in keys if key]
@@ -215,7 +223,7 @@ def _drop_blocked(offset: int, length: int) -> list[bytes]:
     """Return the rule `<address at offset> @blocked drop`."""
     return [
         _expression("payload", _number(1, 1), _number(2, 1), _number(3, offset), _number(4, length)),
-        _expression("lookup", text(1, BLOCKED), _number(2, 1)),
+        _expression("lookup", text(1, BLOCKED_SET_NAME), _number(2, 1)),
         _expression("immediate", _number(1, 0), nested(2, nested(2, _number(1, _DROP)))),
     ]
 
@@ -224,8 +232,8 @@ def _drop_without_lease(offset: int, length: int) -> list[bytes]:
     """Return the nftables rule `<address at offset> @guarded meta protocol != @lease drop`."""
     return [
         _expression("payload", _number(1, 1), _number(2, 1), _number(3, offset), _number(4, length)),
-        _expression("lookup", text(1, GUARDED), _number(2, 1)),
+        _expression("lookup", text(1, GUARDED_SET_NAME), _number(2, 1)),
         _expression("meta", _number(1, 1), _number(2, 1)),
-        _expression("lookup", text(1, LEASE), _number(2, 1), _number(5, 1)),
+        _expression("lookup", text(1, LEASE_SET_NAME), _number(2, 1), _number(5, 1)),
         _expression("immediate", _number(1, 0), nested(2, nested(2, _number(1, _DROP)))),
     ]

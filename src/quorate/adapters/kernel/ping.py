@@ -9,7 +9,7 @@ import socket
 import struct
 from typing import Final
 
-REPEAT_S: Final = 0.5
+RETRANSMIT_INTERVAL_S: Final = 0.5
 
 
 async def ping(address: str) -> None:
@@ -31,7 +31,7 @@ async def ping(address: str) -> None:
         while True:
             sock.send(packet)
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(REPEAT_S):
+                async with asyncio.timeout(RETRANSMIT_INTERVAL_S):
                     while True:
                         received = (await asyncio.get_running_loop().sock_recv(sock, 256))[-len(packet) :]
                         if received[0] == reply and received.endswith(body[2:]):

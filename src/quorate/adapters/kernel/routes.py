@@ -29,7 +29,7 @@ _HARMLESS: Final = frozenset({0, errno.EEXIST, errno.EADDRNOTAVAIL})
 _LOCAL, _ADDRESS_ATTRIBUTE = 2, 1
 
 
-class Routes:
+class RouteManager:
     """Sets loopback addresses and host routes over netlink. All methods raise OSError."""
 
     def __init__(self) -> None:

@@ -44,7 +44,7 @@ class StaticRoute:
     source: str
 
 
-def static_routes() -> list[StaticRoute] | None:
+def list_static_routes() -> list[StaticRoute] | None:
     """Return the static routes of all tables, or None if there are more than MAX_ROUTES routes. Raises OSError."""
     with contextlib.closing(RouteSocket()) as kernel:
         listed = list(itertools.islice(kernel.request(_GET_ROUTE, netlink.DUMP, bytes(_HEADER.size)), MAX_ROUTES + 1))

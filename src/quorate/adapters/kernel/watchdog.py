@@ -18,18 +18,18 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Protocol
 
-GET_SUPPORT: Final = 0x80285700
-GET_TIMEOUT: Final = 0x80045707
-SET_TIMEOUT: Final = 0xC0045706
-SUPPORT_BYTES: Final = 40
+WDIOC_GETSUPPORT: Final = 0x80285700
+WDIOC_GETTIMEOUT: Final = 0x80045707
+WDIOC_SETTIMEOUT: Final = 0xC0045706
+WATCHDOG_INFO_BYTES: Final = 40
 """Size of the kernel's struct watchdog_info in bytes: options, firmware version, 32 bytes of identity."""
-MAGIC_CLOSE: Final = 0x0100
-CAN_SET_TIMEOUT: Final = 0x0080
-LEGACY_WATCHDOG: Final = os.makedev(10, 130)
+WDIOF_MAGICCLOSE: Final = 0x0100
+WDIOF_SETTIMEOUT: Final = 0x0080
+LEGACY_WATCHDOG_RDEV: Final = os.makedev(10, 130)
 """Device number of /dev/watchdog, an alias of watchdog0 that has no sysfs attributes of its own."""
 
 
-class WatchdogRefused(Exception):
+class WatchdogUnusable(Exception):
     """Raised if the watchdog must not be armed. The message says why."""
 
 
@@ -37,7 +37,7 @@ class Watchdog(Protocol):
     """A watchdog, which resets the machine if it is armed and not pinged in time."""
 
     def arm(self, timeout_s: int) -> float:
-        """Arm the watchdog and return its actual timeout in seconds. Raises WatchdogRefused, OSError."""
+        """Arm the watchdog and return its actual timeout in seconds. Raises WatchdogUnusable, OSError."""
         ...
 
     def signal(self) -> None:
@@ -58,16 +58,16 @@ class DeviceWatchdog:
         self._device = -1
 
     def arm(self, timeout_s: int) -> float:
-        """Open the device, set its timeout and read it back. Raises WatchdogRefused, OSError."""
+        """Open the device, set its timeout and read it back. Raises WatchdogUnusable, OSError."""
         number = self._path.stat().st_rdev  # the path can be a link, or have any name
         description = (
             "class/watchdog/watchdog0"
-            if number == LEGACY_WATCHDOG
+            if number == LEGACY_WATCHDOG_RDEV
             else f"dev/char/{os.major(number)}:{os.minor(number)}"
         )
         nowayout = self._sysfs / description / "nowayout"
         if nowayout.exists() and nowayout.read_text().strip() == "1":
-            raise WatchdogRefused(
+            raise WatchdogUnusable(
                 f"watchdog {self._path} cannot be disarmed (nowayout): a normal stop would reset this machine"
             )
         self._device = os.open(self._path, os.O_WRONLY | os.O_CLOEXEC)
@@ -78,18 +78,18 @@ class DeviceWatchdog:
             raise
 
     def _set_up(self, timeout_s: int) -> float:
-        support = array.array("B", bytes(SUPPORT_BYTES))
-        fcntl.ioctl(self._device, GET_SUPPORT, support)
+        support = array.array("B", bytes(WATCHDOG_INFO_BYTES))
+        fcntl.ioctl(self._device, WDIOC_GETSUPPORT, support)
         options = int.from_bytes(support[:4].tobytes(), "little")
-        if not options & MAGIC_CLOSE:
-            raise WatchdogRefused(
+        if not options & WDIOF_MAGICCLOSE:
+            raise WatchdogUnusable(
                 f"watchdog {self._path} cannot be stopped cleanly (no magic close): a normal stop would reset "
                 "this machine"
             )
         number = array.array("i", [timeout_s])
-        if options & CAN_SET_TIMEOUT:
-            fcntl.ioctl(self._device, SET_TIMEOUT, number)
-        fcntl.ioctl(self._device, GET_TIMEOUT, number)
+        if options & WDIOF_SETTIMEOUT:
+            fcntl.ioctl(self._device, WDIOC_SETTIMEOUT, number)
+        fcntl.ioctl(self._device, WDIOC_GETTIMEOUT, number)
         return float(number[0])
 
     def signal(self) -> None:
@@ -144,13 +144,13 @@ class FileWatchdog:
 
 
 def open_watchdog(path: Path, now: Callable[[], float]) -> Watchdog:
-    """Return the watchdog at that path. Raises WatchdogRefused if the path is neither a device nor a file."""
+    """Return the watchdog at that path. Raises WatchdogUnusable if the path is neither a device nor a file."""
     try:
         mode = path.stat().st_mode
     except OSError as problem:
-        raise WatchdogRefused(f"{path}: {problem.strerror or problem}") from problem
+        raise WatchdogUnusable(f"{path}: {problem.strerror or problem}") from problem
     if stat.S_ISCHR(mode):
         return DeviceWatchdog(path)
     if stat.S_ISREG(mode):
         return FileWatchdog(path, now)
-    raise WatchdogRefused(f"{path} is neither a device nor a file")
+    raise WatchdogUnusable(f"{path} is neither a device nor a file")

@@ -9,7 +9,7 @@ from typing import Final
 
 _NET_BIND_SERVICE: Final = 10
 
-NEVER_NEEDED: Final = frozenset(
+UNNEEDED_CAPABILITIES: Final = frozenset(
     {
         16,  # SYS_MODULE: load kernel modules. The kernel still loads what a mount or a packet filter needs.
         20,  # SYS_PACCT: process accounting
@@ -31,5 +31,5 @@ NEVER_NEEDED: Final = frozenset(
 
 They keep SYS_PTRACE, to read the executable and the working directory of other processes (decision 0298).
 """
-DROPPED_FOR_ETCD: Final = frozenset(range(64)) - {_NET_BIND_SERVICE}
+ETCD_DROPPED_CAPABILITIES: Final = frozenset(range(64)) - {_NET_BIND_SERVICE}
 """Capabilities dropped for etcd. It keeps only NET_BIND_SERVICE, because node.toml may set ports below 1024."""

@@ -13,7 +13,7 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from quorate.adapters.process.proc import state_of
+from quorate.adapters.process.proc import process_state
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +32,7 @@ class _ThreadTimes:
         return waited / 1e9 + (now - self.since if self.ready and on_cpu > 0 else 0.0)
 
 
-class CpuWait:
+class CpuWaitMeter:
     """Measures how long one process has waited for a CPU.
 
     Call `total_s` regularly, because an ongoing wait counts only from the first call that sees it.
@@ -66,6 +66,6 @@ class CpuWait:
             counters = tuple(map(int, Path(f"/proc/{thread}/schedstat").read_text().split()))
         except (OSError, ValueError):
             return None  # the thread has exited, or the kernel has no schedstats
-        previous, ready = self._threads.get(thread), state_of(thread) == "R"
+        previous, ready = self._threads.get(thread), process_state(thread) == "R"
         unchanged = previous is not None and (previous.counters, previous.ready) == (counters, ready)
         return previous if unchanged else _ThreadTimes(counters, ready, now)

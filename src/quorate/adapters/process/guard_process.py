@@ -15,7 +15,7 @@ from typing import Final
 
 from quorate.adapters.process import kernel
 
-CODE: Final = """
+GUARD_PERL_SCRIPT: Final = """
 $0 = "quorate-sandbox";
 syswrite(STDOUT, "ready\\n");
 1 while sysread(STDIN, $_, 1);

@@ -27,18 +27,18 @@ from typing import Final, assert_never
 from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.init_process import fork_init_process, namespace_flags
-from quorate.adapters.process.output import PERIOD_S, OutputWriter
+from quorate.adapters.process.output import RATE_LIMIT_PERIOD_S, OutputWriter
 from quorate.adapters.process.program_start import (
     SandboxNamespaces,
     send_signals,
     start_program,
     start_program_below_subreaper,
-    start_program_on_machine,
+    start_program_in_cgroup,
 )
 from quorate.adapters.process.requests import (
-    CGROUP_VARIABLE,
-    MAX_DESCRIPTORS,
-    SIZE_LIMIT_BYTES,
+    HELPER_CGROUP_ENV_VAR,
+    MAX_FDS_PER_REQUEST,
+    MAX_REQUEST_BYTES,
     AdoptSandbox,
     OpenSandbox,
     ReadOutput,
@@ -46,7 +46,7 @@ from quorate.adapters.process.requests import (
     SendSignals,
     StartProgram,
     decode,
-    read_secrets_file,
+    read_secrets_memfd,
 )
 from quorate.files.cgroups import kill_processes_in
 from quorate.files.lab_isolation import has_weak_isolation
@@ -55,11 +55,11 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.lease_page import LeaseReader
 
-LEASE_CHECK_S: Final = 1.0
+LEASE_CHECK_INTERVAL_S: Final = 1.0
 """Maximum seconds between two reads of the lease, which can be revoked early."""
-SLACK_S: Final = 0.01
+LEASE_KILL_DELAY_S: Final = 0.01
 """Extra seconds before the helper kills programs after lease expiry, so that the resource host acts first."""
-KILL_RETRY_S: Final = 0.2
+KILL_RETRY_INTERVAL_S: Final = 0.2
 """Seconds between attempts to kill the sandboxes after the lease has expired."""
 _CHUNK_BYTES: Final = 65536
 
@@ -87,7 +87,7 @@ def _lift_host_limits() -> None:
     """Lift the resource host's rlimit and cgroup limits, so that programs do not inherit them."""
     _, hard_limit = resource.getrlimit(resource.RLIMIT_DATA)
     resource.setrlimit(resource.RLIMIT_DATA, (hard_limit, hard_limit))
-    if procs_file := os.environ.get(CGROUP_VARIABLE):
+    if procs_file := os.environ.get(HELPER_CGROUP_ENV_VAR):
         with contextlib.suppress(OSError):
             Path(procs_file).write_text("0")
 
@@ -116,7 +116,7 @@ class _Helper:
         while True:
             for descriptor, _ in self._poll.poll(min(self._enforce_lease(), self._report_losses())):
                 if descriptor == self._control.fileno():
-                    packet, files, _, _ = socket.recv_fds(self._control, SIZE_LIMIT_BYTES, MAX_DESCRIPTORS)
+                    packet, files, _, _ = socket.recv_fds(self._control, MAX_REQUEST_BYTES, MAX_FDS_PER_REQUEST)
                     if not packet:
                         return
                     self._handle_request(decode(packet), files)
@@ -131,28 +131,28 @@ class _Helper:
         This is a backstop: normally the resource host stops its programs long before.
         """
         if self._lease is None or not self._sandboxes:
-            return PERIOD_S
+            return RATE_LIMIT_PERIOD_S
         now_s = boot_time_s()  # before the lease, because this process can be frozen in between
         lease = self._lease.read()
-        left_s = lease.lease_until_s + lease.end_limit_s + SLACK_S - now_s
+        left_s = lease.lease_until_s + lease.end_limit_s + LEASE_KILL_DELAY_S - now_s
         if left_s > 0:
-            return min(left_s, LEASE_CHECK_S)
+            return min(left_s, LEASE_CHECK_INTERVAL_S)
         for directory in self._cgroups.values():
             with contextlib.suppress(OSError):
                 kill_processes_in(directory)
         for handle in self._sandboxes.values():
             with contextlib.suppress(ProcessLookupError):
                 signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
-        return KILL_RETRY_S
+        return KILL_RETRY_INTERVAL_S
 
     def _report_losses(self) -> float:
         """Periodically report how much output was dropped. Return seconds until the next report."""
         now_s = time.monotonic()
-        if now_s - self._losses_reported_s >= PERIOD_S:
+        if now_s - self._losses_reported_s >= RATE_LIMIT_PERIOD_S:
             self._losses_reported_s = now_s
             for output in self._outputs.values():
-                output.report_loss()
-        return self._losses_reported_s + PERIOD_S - now_s
+                output.report_dropped()
+        return self._losses_reported_s + RATE_LIMIT_PERIOD_S - now_s
 
     def _handle_request(self, request: Request, files: list[int]) -> None:
         for descriptor in files:  # a program that inherits these pipes could forge an exit report
@@ -168,7 +168,7 @@ class _Helper:
                     if cgroup:
                         self._cgroups[handle] = Path(cgroup)
                 case StartProgram(sandbox) if self._sandboxes[sandbox] in self._cgroups:
-                    start_program_on_machine(request, self._namespaces, self._sandboxes[sandbox], *files)
+                    start_program_in_cgroup(request, self._namespaces, self._sandboxes[sandbox], *files)
                 case StartProgram(sandbox) if self._is_weak:
                     start_program_below_subreaper(request, self._sandboxes[sandbox], *files)
                 case StartProgram(sandbox):
@@ -187,7 +187,7 @@ class _Helper:
             os.close(descriptor)
 
     def _read_output(self, request: ReadOutput, output: int, log: int, secrets_file: int | None = None) -> None:
-        secrets = read_secrets_file(secrets_file) if secrets_file is not None else ()
+        secrets = read_secrets_memfd(secrets_file) if secrets_file is not None else ()
         account = None
         if request.log_path and request.user:
             with contextlib.suppress(KeyError):

@@ -21,15 +21,15 @@ from typing import Final, NoReturn
 
 from quorate.adapters.process import guard_process, kernel
 
-PERL: Final = "/usr/bin/perl"
-READY: Final = "ready"
-EMPTY: Final = "empty"
+PERL_PATH: Final = "/usr/bin/perl"
+READY_MESSAGE: Final = "ready"
+SANDBOX_EMPTY_MESSAGE: Final = "empty"
 _CODE: Final = f"""
 $0 = "quorate-sandbox";
-syswrite(STDOUT, "{READY}\\n");
+syswrite(STDOUT, "{READY_MESSAGE}\\n");
 while (sysread(STDIN, $_, 1)) {{
     syswrite(STDOUT, "$_ $?\\n") while ($_ = wait) > 0;
-    syswrite(STDOUT, "{EMPTY}\\n");
+    syswrite(STDOUT, "{SANDBOX_EMPTY_MESSAGE}\\n");
 }}
 """
 """Init's loop: wait for a byte that announces a started program, then reap and report each process until none is
@@ -89,8 +89,8 @@ def _become_init_process(flags: int, cgroup: str, wake: int, status: int, user: 
         os.dup2(wake, 0)
         status = os.dup2(status, 1)
         os.closerange(3, os.sysconf("SC_OPEN_MAX"))
-        arguments = [guard_process.CODE, cgroup] if cgroup else [_CODE]
-        os.execve(PERL, [PERL, "-f", "-e", *arguments], {})  # noqa: S606 - no shell is needed
+        arguments = [guard_process.GUARD_PERL_SCRIPT, cgroup] if cgroup else [_CODE]
+        os.execve(PERL_PATH, [PERL_PATH, "-f", "-e", *arguments], {})  # noqa: S606 - no shell is needed
     except OSError as problem:
         os.write(status, f"{_explain(problem, user)}\n".encode())
     finally:

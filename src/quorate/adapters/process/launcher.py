@@ -21,33 +21,33 @@ from typing import Final
 
 from quorate.adapters.process.machine_sandbox import open_machine_sandbox
 from quorate.adapters.process.pipes import PipeReader
-from quorate.adapters.process.process_helper import Helper
+from quorate.adapters.process.process_helper import ProcessHelper
 from quorate.adapters.process.program_output import ProgramOutput
-from quorate.adapters.process.requests import SIZE_LIMIT_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
+from quorate.adapters.process.requests import MAX_REQUEST_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
-from quorate.adapters.process.weak_sandbox import WeakSandbox
+from quorate.adapters.process.weak_sandbox import SubreaperSandbox
 from quorate.files.lab_isolation import has_weak_isolation
 from quorate.model.base import LocalValue
 from quorate.model.security.secret_mask import complete_lines
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
 
-Registration = Callable[[int, int], Awaitable[None]]
+RegisterSandboxCallback = Callable[[int, int], Awaitable[None]]
 """Callback that registers a sandbox's init process with the sentinel before any program starts in it.
 
 It takes the PID and the start time in ticks, and raises to reject the process."""
 
-LAST_OUTPUT_TIMEOUT_S: Final = 1.0
+OUTPUT_DRAIN_TIMEOUT_S: Final = 1.0
 """Maximum seconds to wait for a program's final output before its exit is reported. Later output is not lost."""
-MAX_CONCURRENT_OPENS: Final = 4
+MAX_CONCURRENT_SANDBOX_STARTS: Final = 4
 """Maximum number of sandboxes created concurrently.
 
 If hundreds of programs start together, the first ones then run early instead of all becoming ready at the end."""
-SPARE_TTL_S: Final = 30.0
+SPARE_SANDBOX_TTL_S: Final = 30.0
 """Seconds after which an unused spare sandbox is discarded."""
-MAX_SPARES: Final = 200
+MAX_SPARE_SANDBOXES: Final = 200
 """Maximum number of spare sandboxes. Each takes about 2 MB of memory."""
-CALL_OUTPUT_LIMIT_BYTES: Final = 100_000
+MAX_CALL_OUTPUT_BYTES: Final = 100_000
 """Maximum output that `Launcher.call` returns. The rest is dropped."""
 
 
@@ -145,7 +145,7 @@ class SandboxedProcess:
         if not self._launch.ends_with_last and not self._stopping:
             self._sandbox.kill()
         await self._sandbox.ended
-        await asyncio.wait({self._output.ended}, timeout=LAST_OUTPUT_TIMEOUT_S)
+        await asyncio.wait({self._output.ended}, timeout=OUTPUT_DRAIN_TIMEOUT_S)
         return ExitStatus.from_code(end)
 
 
@@ -155,21 +155,21 @@ class Launcher:
     Create it in the main thread: the kernel kills the helpers and all sandboxes when the creating thread exits.
     """
 
-    def __init__(self, lease: Path | None = None, spare_ttl_s: float = SPARE_TTL_S) -> None:
+    def __init__(self, lease: Path | None = None, spare_ttl_s: float = SPARE_SANDBOX_TTL_S) -> None:
         """Start the fork server. It kills all programs if the lease in the shared-memory file `lease` expires.
 
         Unused spare sandboxes are discarded after `spare_ttl_s`.
         """
         self._sandboxes: set[Sandbox] = set()
-        self._kind = WeakSandbox if has_weak_isolation(quorate_environment()) else Sandbox
-        self._opening = asyncio.Semaphore(MAX_CONCURRENT_OPENS)
+        self._kind = SubreaperSandbox if has_weak_isolation(quorate_environment()) else Sandbox
+        self._opening = asyncio.Semaphore(MAX_CONCURRENT_SANDBOX_STARTS)
         self._spare_ttl_s = spare_ttl_s
         self._spares: dict[str, asyncio.Task[Sandbox]] = {}
         """Interchangeable pre-created sandboxes, by the resource that may need one soon."""
         self._outputs: dict[str, set[ProgramOutput]] = {"": set()}
         """Program outputs, by the directory of their log file. The key "" means the cluster log."""
-        self._log_helpers: dict[str, Helper] = {}
-        self._helper = Helper(lease, self._hand_over)
+        self._log_helpers: dict[str, ProcessHelper] = {}
+        self._helper = ProcessHelper(lease, self._hand_over)
 
     def _hand_over(self) -> None:
         for sandbox in self._sandboxes:
@@ -195,7 +195,7 @@ class Launcher:
 
     def prepare(self, resource: str) -> None:
         """Pre-create a spare sandbox, to speed up an expected start of this resource."""
-        if resource in self._spares or len(self._spares) >= MAX_SPARES:
+        if resource in self._spares or len(self._spares) >= MAX_SPARE_SANDBOXES:
             return
         spare = self._spares[resource] = start_task(self._open(), f"spare sandbox for {resource}", raises=Exception)
 
@@ -226,7 +226,7 @@ class Launcher:
                     return sandbox
         return await self._open()
 
-    async def open_sandbox(self, register: Registration) -> Sandbox:
+    async def open_sandbox(self, register: RegisterSandboxCallback) -> Sandbox:
         """Create an empty sandbox. Raises LaunchFailed, and the errors of `register`."""
         sandbox = await self._spare_or_new()
         return await _await_registration(sandbox, register(sandbox.pid, sandbox.start_time_ticks))
@@ -242,14 +242,14 @@ class Launcher:
         return await _await_registration(sandbox, register(sandbox.directory))
 
     async def launch(
-        self, launch: LaunchSpec, register: Registration, on_line: Callable[[str], None] = lambda _: None
+        self, launch: LaunchSpec, register: RegisterSandboxCallback, on_line: Callable[[str], None] = lambda _: None
     ) -> SandboxedProcess:
         """Start a program, and return once it is running.
 
         `on_line` gets each output line, unless the output goes to a file. Raises LaunchFailed, and the errors of
         `register`. After an error, no process is left.
         """
-        request = _request(launch)
+        request = _build_start_request(launch)
         sandbox = await self.open_sandbox(register)
         pipe, pipe_end = os.pipe()
         output = self._forward_output(
@@ -276,12 +276,12 @@ class Launcher:
         """
         data = bytearray()
         pipe, pipe_end = os.pipe()
-        reader = PipeReader(pipe, lambda more: data.extend(more[: CALL_OUTPUT_LIMIT_BYTES - len(data)]))
+        reader = PipeReader(pipe, lambda more: data.extend(more[: MAX_CALL_OUTPUT_BYTES - len(data)]))
         end: ExitStatus | None = None
         pid = 0
         try:
             async with asyncio.timeout(timeout_s):
-                pid, ended = await sandbox.start(_request(launch), pipe_end)
+                pid, ended = await sandbox.start(_build_start_request(launch), pipe_end)
                 end = ExitStatus.from_code(await asyncio.shield(ended))
         except TimeoutError:
             pass
@@ -293,7 +293,7 @@ class Launcher:
             if rest >= 0:
                 output = self._forward_output(rest, ReadOutput("", 0, ""), launch.secrets, on_line)
                 sandbox.ended.add_done_callback(lambda _: output.close())
-        return end, complete_lines(bytes(data), CALL_OUTPUT_LIMIT_BYTES)
+        return end, complete_lines(bytes(data), MAX_CALL_OUTPUT_BYTES)
 
     def _forward_output(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
@@ -309,12 +309,12 @@ class Launcher:
         output.send_to(helper)
         return output
 
-    def _start_log_helper(self, directory: str) -> Helper:
+    def _start_log_helper(self, directory: str) -> ProcessHelper:
         def hand_over() -> None:
             for output in self._outputs[directory]:
                 output.send_to(helper)
 
-        helper = self._log_helpers[directory] = Helper(None, hand_over)
+        helper = self._log_helpers[directory] = ProcessHelper(None, hand_over)
         return helper
 
     def _forget_output(self, directory: str, output: ProgramOutput) -> None:
@@ -339,7 +339,7 @@ def _kill_spare(spare: asyncio.Task[Sandbox]) -> None:
         spare.result().kill()
 
 
-def _request(launch: LaunchSpec) -> StartProgram:
+def _build_start_request(launch: LaunchSpec) -> StartProgram:
     """Raises LaunchFailed if the request is too large for one packet."""
     request = StartProgram(
         sandbox=0,
@@ -355,8 +355,8 @@ def _request(launch: LaunchSpec) -> StartProgram:
         socket=launch.socket,
     )
     size_bytes = len(encode(request))
-    if size_bytes > SIZE_LIMIT_BYTES:
+    if size_bytes > MAX_REQUEST_BYTES:
         raise LaunchFailed(
-            f"the command and its environment have {size_bytes} bytes, but the limit is {SIZE_LIMIT_BYTES}"
+            f"the command and its environment have {size_bytes} bytes, but the limit is {MAX_REQUEST_BYTES}"
         )
     return request

@@ -24,7 +24,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.process_helper import EXIT_TIMEOUT_S, Helper
+from quorate.adapters.process.process_helper import PROCESS_EXIT_TIMEOUT_S, ProcessHelper
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.cgroups import (
@@ -35,22 +35,22 @@ from quorate.files.cgroups import (
     processes_in,
 )
 
-MIN_POLL_S: Final = 0.001
-"""Initial interval for polling whether killed processes have exited. It doubles up to `MAX_POLL_S`."""
-MAX_POLL_S: Final = 0.1
+MIN_EXIT_POLL_INTERVAL_S: Final = 0.001
+"""Initial interval for polling whether killed processes have exited. It doubles up to `MAX_EXIT_POLL_INTERVAL_S`."""
+MAX_EXIT_POLL_INTERVAL_S: Final = 0.1
 
 
 class MachineSandbox(Sandbox):
     """A sandbox that is a cgroup instead of a PID namespace. `pid` is the process that kills it if orphaned."""
 
-    def __init__(self, helper: Helper, pid: int, guard_input: int, directory: Path) -> None:
+    def __init__(self, helper: ProcessHelper, pid: int, guard_input: int, directory: Path) -> None:
         self._events = os.open(directory / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)
         status, status_end = os.pipe()  # the parent of each program writes its exit status here
         super().__init__(helper, pid, status_end, status)
         self.directory = directory
         """The sandbox's cgroup directory."""
         self._guard_input = guard_input
-        self._pause_s = MIN_POLL_S
+        self._pause_s = MIN_EXIT_POLL_INTERVAL_S
         # cgroup.events signals changes with EPOLLPRI, which asyncio cannot wait for.
         self._changes = select.epoll()
         self._changes.register(self._events, select.EPOLLPRI)
@@ -114,7 +114,7 @@ class MachineSandbox(Sandbox):
         loop.remove_reader(self._handle)
         if not destroy_cgroup(self.directory):
             loop.call_later(self._pause_s, self._end)
-            self._pause_s = min(2 * self._pause_s, MAX_POLL_S)
+            self._pause_s = min(2 * self._pause_s, MAX_EXIT_POLL_INTERVAL_S)
             return
         loop.remove_reader(self._changes.fileno())
         self._changes.close()
@@ -123,17 +123,17 @@ class MachineSandbox(Sandbox):
         super()._end()
 
     def close(self) -> None:
-        deadline_s = time.monotonic() + EXIT_TIMEOUT_S
+        deadline_s = time.monotonic() + PROCESS_EXIT_TIMEOUT_S
         while self.running and not destroy_cgroup(self.directory) and time.monotonic() < deadline_s:
-            time.sleep(MIN_POLL_S)
+            time.sleep(MIN_EXIT_POLL_INTERVAL_S)
         super().close()
 
 
-async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
+async def open_machine_sandbox(helper: ProcessHelper, parent: Path) -> MachineSandbox:
     """Create a sandbox in a new cgroup below `parent`, without a PID namespace. Raises LaunchFailed."""
     directory = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
 
-    def create(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
+    def create(helper: ProcessHelper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
         os.close(guard_output)
         try:
             directory.mkdir()  # only now, because the guard removes it if the host dies

@@ -20,11 +20,11 @@ from quorate.adapters.process.account import Account
 from quorate.files.paths import FileLocation, UnsafePath, locate_file, open_regular
 from quorate.model.security.secret_mask import MaskedStream, SecretMask
 
-PERIOD_S: Final = 10.0
-MAX_LINES: Final = 1000
+RATE_LIMIT_PERIOD_S: Final = 10.0
+MAX_LINES_PER_PERIOD: Final = 1000
 """Maximum number of lines through the pipe per period. It allows for a burst at startup."""
-MAX_BYTES: Final = 200_000
-LINE_LIMIT_BYTES: Final = 2000
+MAX_BYTES_PER_PERIOD: Final = 200_000
+MAX_LINE_BYTES: Final = 2000
 
 
 class OutputWriter:
@@ -70,7 +70,7 @@ class OutputWriter:
         masked = self._stream.feed(data)
         if self._needs_lines:
             # The mask buffers a possible prefix of a secret. Line breaks must not reveal that to operators.
-            *lines, self._line = (line[:LINE_LIMIT_BYTES] for line in (self._line + masked).split(b"\n"))
+            *lines, self._line = (line[:MAX_LINE_BYTES] for line in (self._line + masked).split(b"\n"))
             masked = b"".join(line + b"\n" for line in lines)
         self._write(masked)
 
@@ -89,7 +89,7 @@ class OutputWriter:
             with contextlib.suppress(OSError):  # a full disk must not stop the program
                 os.write(self._file, piece)
 
-    def report_loss(self) -> None:
+    def report_dropped(self) -> None:
         """Report in the cluster log how many bytes of output were dropped."""
         if not self._dropped_bytes:
             return
@@ -103,8 +103,8 @@ class OutputWriter:
     def close(self) -> None:
         """Flush pending output, report any dropped bytes, and close the log file and the pipe."""
         rest = self._line + self._stream.feed(b"", is_last=True)
-        self._write(rest[:LINE_LIMIT_BYTES] if self._needs_lines else rest)
-        self.report_loss()
+        self._write(rest[:MAX_LINE_BYTES] if self._needs_lines else rest)
+        self.report_dropped()
         os.close(self._pipe)
         if self._file >= 0:
             os.close(self._file)
@@ -171,9 +171,9 @@ class OutputWriter:
             return False
 
     def _write_to_pipe(self, data: bytes) -> None:
-        if self._now() - self._period_began_s >= PERIOD_S:
+        if self._now() - self._period_began_s >= RATE_LIMIT_PERIOD_S:
             self._period_began_s, self._lines, self._bytes = self._now(), 0, 0
-            self.report_loss()
+            self.report_dropped()
         allowed = data[: self._allowed_bytes(data)]
         try:
             written = os.write(self._pipe, allowed) if allowed else 0
@@ -185,11 +185,11 @@ class OutputWriter:
     def _allowed_bytes(self, data: bytes) -> int:
         """Return how many bytes of the output may go through the pipe now, and count their lines."""
         end = 0
-        while self._lines < MAX_LINES:
+        while self._lines < MAX_LINES_PER_PERIOD:
             line_end = data.find(b"\n", end)
             if line_end < 0:
                 end = len(data)
                 break
             end = line_end + 1
             self._lines += 1
-        return min(end, MAX_BYTES - self._bytes)
+        return min(end, MAX_BYTES_PER_PERIOD - self._bytes)

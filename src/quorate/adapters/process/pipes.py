@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable
 from typing import Final
 
-from quorate.adapters.process.output import LINE_LIMIT_BYTES
+from quorate.adapters.process.output import MAX_LINE_BYTES
 
 _CHUNK_BYTES: Final = 65536
 _DRAIN_CHUNKS: Final = 16
@@ -74,12 +74,12 @@ class LineBuffer:
     def feed(self, data: bytes) -> None:
         """Add data, and emit the lines that are now complete."""
         *lines, self._rest = (self._rest + data).split(b"\n")
-        if len(self._rest) > LINE_LIMIT_BYTES:
+        if len(self._rest) > MAX_LINE_BYTES:
             lines.append(self._rest)
             self._rest = b""
         for line in lines:
             if line:
-                self._on_line(line[:LINE_LIMIT_BYTES].decode(errors="replace"))
+                self._on_line(line[:MAX_LINE_BYTES].decode(errors="replace"))
 
     def finish(self) -> None:
         """Emit the last line, which may lack a newline."""

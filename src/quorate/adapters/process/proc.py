@@ -21,7 +21,7 @@ def stat_fields(pid: int) -> list[str]:
     return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].decode().split()
 
 
-def state_of(pid: int) -> str:
+def process_state(pid: int) -> str:
     """Return the state letter of a process (T for stopped, Z for zombie), or "" if it does not exist."""
     try:
         return stat_fields(pid)[0]
@@ -72,7 +72,7 @@ def start_time_ticks(pid: int) -> int:
     return int(stat_fields(pid)[19])
 
 
-def received_packets() -> int:
+def received_packet_count() -> int:
     """Return the number of packets received on all interfaces except loopback, or 0 if unavailable."""
     try:
         lines = [line.rpartition(":") for line in Path("/proc/self/net/dev").read_text().splitlines()[2:]]

@@ -17,9 +17,9 @@ from typing import Final
 from quorate.adapters.process.requests import Request, encode
 from quorate.runtime.process_setup import quorate_environment
 
-RESTART_PAUSE_S: Final = 1.0
+HELPER_RESTART_DELAY_S: Final = 1.0
 """Restart delay in seconds for a helper that exits within this time after its start."""
-EXIT_TIMEOUT_S: Final = 0.5
+PROCESS_EXIT_TIMEOUT_S: Final = 0.5
 """Seconds to wait for a killed process to exit."""
 _SOURCE_ROOT: Final = str(Path(__file__).resolve().parents[3])
 _HELPER_CODE: Final = (
@@ -34,10 +34,10 @@ def wait_for_exit(handle: int) -> bool:
     """
     poll = select.poll()  # `select` would refuse descriptors above 1023
     poll.register(handle, select.POLLIN)
-    return bool(poll.poll(EXIT_TIMEOUT_S * 1000))
+    return bool(poll.poll(PROCESS_EXIT_TIMEOUT_S * 1000))
 
 
-class Helper:
+class ProcessHelper:
     """A resource host's fork server process (the helper), which is restarted whenever it exits.
 
     Use it in the main thread: the kernel kills the helper when the thread that spawned it exits.
@@ -87,14 +87,14 @@ class Helper:
 
     def _on_exit(self) -> None:
         self._release()
-        young = self._loop.time() - self._started_s < RESTART_PAUSE_S
-        self._restart_timer = self._loop.call_later(RESTART_PAUSE_S if young else 0, self._restart)
+        young = self._loop.time() - self._started_s < HELPER_RESTART_DELAY_S
+        self._restart_timer = self._loop.call_later(HELPER_RESTART_DELAY_S if young else 0, self._restart)
 
     def _restart(self) -> None:
         try:
             self._start()
         except OSError:  # out of memory or PIDs for now
-            self._restart_timer = self._loop.call_later(RESTART_PAUSE_S, self._restart)
+            self._restart_timer = self._loop.call_later(HELPER_RESTART_DELAY_S, self._restart)
             return
         self._restart_timer = None
         waiting, self._waiting = self._waiting, collections.deque()

@@ -12,8 +12,8 @@ import select
 from collections.abc import Callable
 
 from quorate.adapters.process.pipes import LineBuffer, PipeReader
-from quorate.adapters.process.process_helper import Helper
-from quorate.adapters.process.requests import ReadOutput, secrets_file
+from quorate.adapters.process.process_helper import ProcessHelper
+from quorate.adapters.process.requests import ReadOutput, create_secrets_memfd
 
 
 class ProgramOutput:
@@ -30,14 +30,14 @@ class ProgramOutput:
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Done when the whole output has reached its log, or after `close`."""
 
-    def send_to(self, helper: Helper) -> None:
+    def send_to(self, helper: ProcessHelper) -> None:
         """Pass the program's output pipe to `helper`, which reads it from now on."""
         if self.ended.done():
             return
         if self._log is not None:
             self._log.close()
         log, log_end = os.pipe()
-        secrets = (secrets_file(self._secrets),) if self._secrets else ()
+        secrets = (create_secrets_memfd(self._secrets),) if self._secrets else ()
         helper.send(self._request, (os.dup(self._pipe), log_end, *secrets))
         self._log = PipeReader(log, self._lines.feed)
         self._log.ended.add_done_callback(lambda _: self._check_end())

@@ -103,7 +103,7 @@ def start_program(
     )
 
 
-def start_program_on_machine(
+def start_program_in_cgroup(
     request: StartProgram, namespaces: SandboxNamespaces, guard: int, status: int, report: int, output: int
 ) -> None:
     """Start a program in a cgroup-based sandbox, whose guard process has the pidfd `guard`. Raises OSError.
@@ -132,7 +132,7 @@ def start_program_below_subreaper(
 ) -> None:
     """Start a program as the child of a new subreaper, in a sandbox without namespaces. Raises OSError.
 
-    `status` and `report` work as in `start_program_on_machine`.
+    `status` and `report` work as in `start_program_in_cgroup`.
     """
 
     def fork_and_reap() -> None:
@@ -142,12 +142,12 @@ def start_program_below_subreaper(
         os.dup2(init_process, 0)
         os.dup2(status, 1)
         own = os.getpid()
-        os.write(status, f"{subreaper.STARTED} {own} {start_time_ticks(own)}\n".encode())
+        os.write(status, f"{subreaper.STARTED_MESSAGE_PREFIX} {own} {start_time_ticks(own)}\n".encode())
         if subreaper.has_sandbox_exited():
             raise OSError("it has ended")
         if os.fork() == 0:
             _exec_program(request, None, report, output, dies_with=own)
-        subreaper.execute()
+        subreaper.exec_subreaper()
 
     if os.fork() == 0:
         _run_and_exit(fork_and_reap, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))

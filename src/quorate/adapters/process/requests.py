@@ -12,12 +12,12 @@ import os
 from dataclasses import dataclass
 from typing import Final
 
-SIZE_LIMIT_BYTES: Final = 150_000
+MAX_REQUEST_BYTES: Final = 150_000
 """Maximum request size. It must fit in one packet, and a Unix socket's default send buffer is about 200 KB."""
-MAX_DESCRIPTORS: Final = 3
+MAX_FDS_PER_REQUEST: Final = 3
 """Maximum number of file descriptors per request."""
 
-CGROUP_VARIABLE: Final = "QUORATE_HELPER_GROUP"
+HELPER_CGROUP_ENV_VAR: Final = "QUORATE_HELPER_GROUP"
 """The environment variable with the `cgroup.procs` file that a helper joins, if the host itself has limits."""
 
 
@@ -73,7 +73,7 @@ class SendSignals:
 class ReadOutput:
     """Copy a program's output to a log file or the cluster log, until EOF.
 
-    Descriptors: the output, the pipe for the cluster log, and the `secrets_file` if the resource has secrets.
+    Descriptors: the output, the pipe for the cluster log, and the `create_secrets_memfd` if the resource has secrets.
     """
 
     log_path: str
@@ -97,15 +97,15 @@ def decode(packet: bytes) -> Request:
     return _KINDS[kind](**fields)
 
 
-def secrets_file(secrets: tuple[str, ...]) -> int:
+def create_secrets_memfd(secrets: tuple[str, ...]) -> int:
     """Return a memfd with the secrets that the helper must mask. They may be too large for a packet."""
     descriptor = os.memfd_create("secrets")
     os.write(descriptor, json.dumps(secrets).encode())
     return descriptor
 
 
-def read_secrets_file(descriptor: int) -> list[str]:
-    """Return the secrets in a `secrets_file`, and close it."""
+def read_secrets_memfd(descriptor: int) -> list[str]:
+    """Return the secrets in a `create_secrets_memfd`, and close it."""
     secrets: list[str] = json.loads(os.pread(descriptor, os.fstat(descriptor).st_size, 0))
     os.close(descriptor)
     return secrets

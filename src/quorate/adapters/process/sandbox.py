@@ -14,10 +14,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, TypeVar
 
-from quorate.adapters.process.init_process import EMPTY, READY
+from quorate.adapters.process.init_process import READY_MESSAGE, SANDBOX_EMPTY_MESSAGE
 from quorate.adapters.process.pipes import LineBuffer, PipeReader, read_until
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.adapters.process.process_helper import Helper, wait_for_exit
+from quorate.adapters.process.process_helper import ProcessHelper, wait_for_exit
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, SendSignals, StartProgram
 from quorate.runtime.tasks import start_task
 
@@ -32,7 +32,7 @@ class LaunchFailed(Exception):
 class Sandbox:
     """A PID namespace that holds the processes of one resource. Create it with `open_sandbox`."""
 
-    def __init__(self, helper: Helper, pid: int, wake: int, status: int) -> None:
+    def __init__(self, helper: ProcessHelper, pid: int, wake: int, status: int) -> None:
         self.pid = pid
         """PID of the init process."""
         self.start_time_ticks = start_time_ticks(pid)
@@ -147,7 +147,7 @@ class Sandbox:
                 signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
 
     def _read_status(self, line: str) -> None:
-        if line == EMPTY:
+        if line == SANDBOX_EMPTY_MESSAGE:
             self._no_process = True
             self._report_if_empty()
             return
@@ -188,10 +188,12 @@ class Sandbox:
             self._end()
 
 
-S = TypeVar("S", bound=Sandbox)
+SandboxT = TypeVar("S", bound=Sandbox)
 
 
-async def open_sandbox(helper: Helper, request: OpenSandbox, factory: Callable[[Helper, int, int, int], S]) -> S:
+async def open_sandbox(
+    helper: ProcessHelper, request: OpenSandbox, factory: Callable[[ProcessHelper, int, int, int], SandboxT]
+) -> SandboxT:
     """Create a sandbox and its init process. `factory` is the sandbox class or factory. Raises LaunchFailed."""
     # On cancellation the init process may already exist. So finish the start, then kill it.
     opening = start_task(_open(helper, request, factory), "new sandbox", raises=Exception)
@@ -202,14 +204,16 @@ async def open_sandbox(helper: Helper, request: OpenSandbox, factory: Callable[[
         raise
 
 
-async def _open(helper: Helper, request: OpenSandbox, factory: Callable[[Helper, int, int, int], S]) -> S:
+async def _open(
+    helper: ProcessHelper, request: OpenSandbox, factory: Callable[[ProcessHelper, int, int, int], SandboxT]
+) -> SandboxT:
     while True:
         wake_end, wake = os.pipe()
         status, status_end = os.pipe()
         helper.send(request, (wake_end, status_end))
-        reply = (await read_until(status, f"{READY}\n".encode())).decode(errors="replace")
+        reply = (await read_until(status, f"{READY_MESSAGE}\n".encode())).decode(errors="replace")
         pid, _, result = reply.partition("\n")
-        if result == f"{READY}\n":
+        if result == f"{READY_MESSAGE}\n":
             return factory(helper, int(pid), wake, status)
         os.close(wake)
         os.close(status)

@@ -18,7 +18,7 @@ from typing import Final, NoReturn
 
 from quorate.adapters.process.proc import children_of
 
-STARTED: Final = "subreaper"
+STARTED_MESSAGE_PREFIX: Final = "subreaper"
 """Prefix of the line that reports a subreaper's PID and start time to the resource host."""
 _KILL_AGAIN_S: Final = 0.1
 _CODE: Final = f"import sys; sys.path.insert(0, sys.argv[1]); from {__name__} import main; main()"
@@ -29,7 +29,7 @@ def has_sandbox_exited() -> bool:
     return bool(select.select([0], [], [], 0)[0])
 
 
-def execute() -> NoReturn:
+def exec_subreaper() -> NoReturn:
     """Exec this module's `main` with an empty environment, so that it survives when the lab kills its node."""
     sources = str(Path(__file__).resolve().parents[3])
     libraries = {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}

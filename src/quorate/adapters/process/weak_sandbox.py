@@ -13,16 +13,16 @@ import os
 import signal
 
 from quorate.adapters.process.proc import children_of, start_time_ticks
-from quorate.adapters.process.process_helper import Helper, wait_for_exit
+from quorate.adapters.process.process_helper import ProcessHelper, wait_for_exit
 from quorate.adapters.process.sandbox import ALL_PROCESSES, Sandbox
-from quorate.adapters.process.subreaper import STARTED
+from quorate.adapters.process.subreaper import STARTED_MESSAGE_PREFIX
 from quorate.runtime.overriding import override
 
 
-class WeakSandbox(Sandbox):
+class SubreaperSandbox(Sandbox):
     """A sandbox without namespaces or cgroups. Subreapers kill its programs when its init process exits."""
 
-    def __init__(self, helper: Helper, pid: int, first_input: int, first_output: int) -> None:
+    def __init__(self, helper: ProcessHelper, pid: int, first_input: int, first_output: int) -> None:
         os.close(first_output)
         status, status_end = os.pipe()
         super().__init__(helper, pid, status_end, status)
@@ -63,7 +63,7 @@ class WeakSandbox(Sandbox):
 
     @override
     def _read_status(self, line: str) -> None:
-        if not line.startswith(STARTED):
+        if not line.startswith(STARTED_MESSAGE_PREFIX):
             super()._read_status(line)
             self._report_if_empty()
             return

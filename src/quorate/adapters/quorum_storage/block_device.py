@@ -21,9 +21,9 @@ from pathlib import Path
 from typing import Final, Protocol
 
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.worker import Worker
-from quorate.adapters.scsi.commands import Conflict, ScsiProblem
-from quorate.adapters.scsi.disks import Disk, NotReservable
+from quorate.adapters.quorum_storage.worker import StorageIoThread
+from quorate.adapters.scsi.commands import ReservationConflict, ScsiError
+from quorate.adapters.scsi.disks import Disk, DiskNotReservable
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
@@ -33,11 +33,11 @@ MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
 RENEWALS_PER_TIMEOUT: Final = 4
 """Number of key renewals per device timeout while a mount is in progress."""
-RENEWAL_MODULUS: Final = 1 << 16
-START_MODULUS: Final = 1 << 12
+RENEWAL_COUNTER_MODULUS: Final = 1 << 16
+CLAIM_ID_MODULUS: Final = 1 << 12
 
 
-class ClaimKey(LocalValue):
+class ReservationKey(LocalValue):
     """A 64-bit SCSI reservation key, which shows which node holds the quorum disk.
 
     It has 16 bits for the cluster, 20 for the node, 12 for a random claim ID (`start`) and 16 for the renewal counter,
@@ -51,34 +51,34 @@ class ClaimKey(LocalValue):
     renewal: int
 
     @staticmethod
-    def from_number(number: int) -> ClaimKey:
+    def from_number(number: int) -> ReservationKey:
         """Decode a reservation key."""
-        return ClaimKey(number >> 48, number >> 28 & 0xF_FFFF, number >> 16 & 0xFFF, number & 0xFFFF)
+        return ReservationKey(number >> 48, number >> 28 & 0xF_FFFF, number >> 16 & 0xFFF, number & 0xFFFF)
 
     @property
     def number(self) -> int:
         """The reservation key as an integer."""
         return self.cluster << 48 | self.node << 28 | self.start << 16 | self.renewal
 
-    def renewed(self) -> ClaimKey:
+    def renewed(self) -> ReservationKey:
         """Return the key with the renewal counter incremented."""
-        return ClaimKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWAL_MODULUS)
+        return ReservationKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWAL_COUNTER_MODULUS)
 
-    def yielded(self) -> ClaimKey:
+    def as_released(self) -> ReservationKey:
         """Return the reservation key that marks the disk as released. It is never 0, which means no key."""
-        return ClaimKey(self.cluster, 0, self.start, self.renewal or 1)
+        return ReservationKey(self.cluster, 0, self.start, self.renewal or 1)
 
-    def is_same_claim(self, other: ClaimKey) -> bool:
+    def is_same_claim(self, other: ReservationKey) -> bool:
         """Return True if the keys differ at most in their renewal counter."""
         return replace(other, renewal=self.renewal) == self
 
 
-def cluster_tag(cluster: str) -> int:
+def short_cluster_hash(cluster: str) -> int:
     """Hash a cluster ID to 16 bits, which is enough to detect another cluster's storage."""
     return int.from_bytes(hashlib.sha256(cluster.encode()).digest()[:2])
 
 
-class Medium(Protocol):
+class QuorumFileSystem(Protocol):
     """The file system on the quorum disk. All methods may block, and may raise OSError."""
 
     @property
@@ -111,7 +111,7 @@ class Medium(Protocol):
         ...
 
 
-class BlockDevice:
+class BlockDeviceStorage:
     """Implements `QuorumStorage` on a shared block device, with SCSI-3 persistent reservations.
 
     The cluster ID and the Raft position are in the file system, so `evidence` lacks them. `claim` checks both after
@@ -120,12 +120,12 @@ class BlockDevice:
 
     lock_ends_with_holder = False
 
-    def __init__(self, open_disk: Callable[[], Disk], medium: Medium, *, timeout_s: float) -> None:
+    def __init__(self, open_disk: Callable[[], Disk], medium: QuorumFileSystem, *, timeout_s: float) -> None:
         """`open_disk` opens the device for each operation. `timeout_s` is the I/O timeout."""
         self._open_disk = open_disk
         self._renewal_s = timeout_s / RENEWALS_PER_TIMEOUT
         self.medium = medium
-        self.worker = Worker("quorum storage", timeout_s)
+        self.worker = StorageIoThread("quorum storage", timeout_s)
 
     async def check(self) -> tuple[Problem, ...]:
         """Return problems if the device cannot be reserved, is in use, or has no suitable file system."""
@@ -137,7 +137,7 @@ class BlockDevice:
         Raises StorageLost, even if the device is only busy on this node, because that would prevent a takeover.
         """
 
-        def probe() -> ClaimKey | None:
+        def probe() -> ReservationKey | None:
             if not self.medium.descriptors:
                 self.medium.require_unused()
                 with self._reservations() as reservations:
@@ -151,13 +151,16 @@ class BlockDevice:
 
     async def claim(
         self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
-    ) -> DeviceControl:
+    ) -> ReservedDevice:
         """Take or preempt the SCSI reservation, mount the disk, and check that its data is ours and current.
 
         Raises ClaimRefused and StorageLost.
         """
-        first_key = ClaimKey(
-            cluster_tag(cluster), node, secrets.randbelow(START_MODULUS), secrets.randbelow(RENEWAL_MODULUS)
+        first_key = ReservationKey(
+            short_cluster_hash(cluster),
+            node,
+            secrets.randbelow(CLAIM_ID_MODULUS),
+            secrets.randbelow(RENEWAL_COUNTER_MODULUS),
         )
         seen = await self.worker.run(self._read_reservation)
         if seen is not None and seen.cluster != first_key.cluster:
@@ -174,7 +177,7 @@ class BlockDevice:
             # A device that had no reservation may be the wrong one, and is left without a reservation.
             await self.worker.clean_up(lambda: self.release_control(first_key, permanently=seen is None))
             raise
-        return DeviceControl(self, key, claim, directory)
+        return ReservedDevice(self, key, claim, directory)
 
     # The methods below run in a thread.
 
@@ -188,26 +191,26 @@ class BlockDevice:
             self._read_reservation()
         except FileNotFoundError:
             raise
-        except NotReservable as problem:
+        except DiskNotReservable as problem:
             return (error("quorum_disk_not_whole", where="storage", problem=problem),)
-        except (OSError, ScsiProblem) as problem:
+        except (OSError, ScsiError) as problem:
             unsupported = error("quorum_storage_without_reservations", where="storage", problem=problem)
             return (unsupported, *self.medium.problems())
         return self.medium.problems()
 
-    def _read_reservation(self) -> ClaimKey | None:
+    def _read_reservation(self) -> ReservationKey | None:
         with self._reservations() as reservations:
             key = reservations.reservation().key
-        return ClaimKey.from_number(key) if key else None
+        return ReservationKey.from_number(key) if key else None
 
-    def _take_reservation(self, key: ClaimKey, previous: ClaimKey | None) -> None:
+    def _take_reservation(self, key: ReservationKey, previous: ReservationKey | None) -> None:
         try:
             with self._reservations() as reservations:
                 reservations.take(key.number, previous.number if previous is not None else 0)
-        except Conflict as problem:
+        except ReservationConflict as problem:
             raise ClaimRefused(error("quorum_storage_held", holder="another node")) from problem
 
-    def _mount(self, key: ClaimKey) -> tuple[ClaimKey, str]:
+    def _mount(self, key: ReservationKey) -> tuple[ReservationKey, str]:
         """Mount the file system while renewing the reservation key. Return the latest key and the root directory."""
         with concurrent.futures.ThreadPoolExecutor(1) as pool:  # noqa: TID251 - this is the thread of the storage
             mounting = pool.submit(self.medium.attach)
@@ -219,7 +222,7 @@ class BlockDevice:
         except OSError as problem:
             raise ClaimRefused(error("quorum_disk_not_mounted", problem=problem)) from problem
 
-    def _write_claim(self, key: ClaimKey, cluster: str, newest: Progress, *, known: bool) -> Claim:
+    def _write_claim(self, key: ReservationKey, cluster: str, newest: Progress, *, known: bool) -> Claim:
         read = _parse_record(self.medium.read_progress())
         if read is not None and read[0].cluster != cluster:
             raise ClaimRefused(error("quorum_storage_foreign", cluster=read[0].cluster))
@@ -232,18 +235,18 @@ class BlockDevice:
         self.medium.write_progress(claim_block.encode(claim, yielded=False))
         return claim
 
-    def renew_key(self, key: ClaimKey) -> None:
-        """Increment the counter in this node's reservation key. Raises Conflict if the key was preempted."""
+    def renew_key(self, key: ReservationKey) -> None:
+        """Increment the counter in this node's reservation key. Raises ReservationConflict if the key was preempted."""
         with self._reservations() as reservations:
             reservations.renew(key.number, key.renewed().number)
 
-    def release_control(self, key: ClaimKey, *, permanently: bool) -> None:
+    def release_control(self, key: ReservationKey, *, permanently: bool) -> None:
         """Unmount the quorum disk. If `key` still holds the reservation, let other nodes take it immediately.
 
         The current key is read from the device, because a renewal may have arrived after its timeout.
         """
         held = None
-        with contextlib.suppress(OSError, ScsiProblem):
+        with contextlib.suppress(OSError, ScsiError):
             held = self._read_reservation()
         if held is None or not held.is_same_claim(key):
             self.medium.detach(may_write=False)
@@ -254,13 +257,13 @@ class BlockDevice:
             if permanently:
                 reservations.release(held.number)
             else:
-                reservations.renew(held.number, held.yielded().number)
+                reservations.renew(held.number, held.as_released().number)
 
 
-class DeviceControl:
+class ReservedDevice:
     """The handle of a quorum disk whose SCSI reservation this node holds. Implements `Control`."""
 
-    def __init__(self, device: BlockDevice, key: ClaimKey, claim: Claim, directory: str) -> None:
+    def __init__(self, device: BlockDeviceStorage, key: ReservationKey, claim: Claim, directory: str) -> None:
         self._device = device
         self._key = key
         self._lost = self._given_up = False
@@ -312,9 +315,9 @@ def _parse_record(block: bytes) -> tuple[Claim, bool] | None:
     """Return None if the block was never written. Raises ClaimRefused if it is corrupt."""
     try:
         return claim_block.decode(block)
-    except claim_block.BadBlock as problem:
+    except claim_block.CorruptClaimBlock as problem:
         raise ClaimRefused(error("quorum_storage_damaged", problem=problem)) from problem
 
 
-def _claim_of(key: ClaimKey) -> Claim:
+def _claim_of(key: ReservationKey) -> Claim:
     return Claim("", key.node, f"{key.start:x}", key.renewal, Progress())

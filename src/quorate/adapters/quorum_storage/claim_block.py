@@ -12,12 +12,12 @@ from typing import Final
 
 from quorate.ports.quorum_storage import Claim, Progress
 
-BLOCK_BYTES: Final = 512
+CLAIM_BLOCK_BYTES: Final = 512
 _DIGEST_BYTES: Final = 16
 _VERSION: Final = 1
 
 
-class BadBlock(Exception):
+class CorruptClaimBlock(Exception):
     """Raised if the block that records the holder of the quorum storage is corrupt or has an unknown version."""
 
 
@@ -29,7 +29,7 @@ def encode(claim: Claim, *, yielded: bool) -> bytes:
             *(claim.progress.term, claim.progress.index, int(yielded)),
         ]
     ).encode()
-    room = BLOCK_BYTES - _DIGEST_BYTES
+    room = CLAIM_BLOCK_BYTES - _DIGEST_BYTES
     if len(body) > room:
         raise ValueError("the claim is too large for one block")
     body = body.ljust(room)
@@ -39,20 +39,20 @@ def encode(claim: Claim, *, yielded: bool) -> bytes:
 def decode(block: bytes) -> tuple[Claim, bool] | None:
     """Parse a claim on the quorum storage. Return it, and whether its node has released the storage.
 
-    Return None if the block was never written. Raises BadBlock.
+    Return None if the block was never written. Raises CorruptClaimBlock.
     """
     if not block.strip(b"\0"):
         return None
-    body, digest = block[: BLOCK_BYTES - _DIGEST_BYTES], block[BLOCK_BYTES - _DIGEST_BYTES :]
-    if len(block) != BLOCK_BYTES or digest != _digest(body):
-        raise BadBlock("the claim record is damaged: its checksum is wrong")
+    body, digest = block[: CLAIM_BLOCK_BYTES - _DIGEST_BYTES], block[CLAIM_BLOCK_BYTES - _DIGEST_BYTES :]
+    if len(block) != CLAIM_BLOCK_BYTES or digest != _digest(body):
+        raise CorruptClaimBlock("the claim record is damaged: its checksum is wrong")
     try:
         version, cluster, node, start, renewal, term, index, yielded = json.loads(body)
         claim = Claim(str(cluster), int(node), str(start), int(renewal), Progress(int(term), int(index)))
     except (ValueError, TypeError, ArithmeticError, RecursionError) as problem:
-        raise BadBlock(f"the claim record is damaged: {problem}") from problem
+        raise CorruptClaimBlock(f"the claim record is damaged: {problem}") from problem
     if version != _VERSION:
-        raise BadBlock(f"the claim record has the unknown version {version}")
+        raise CorruptClaimBlock(f"the claim record has the unknown version {version}")
     return claim, bool(yielded)
 
 

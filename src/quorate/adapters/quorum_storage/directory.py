@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.worker import Worker
+from quorate.adapters.quorum_storage.worker import StorageIoThread
 from quorate.files.mounts import Mount, mount_of
 from quorate.files.path_rights import change_problem, link_problem, replace_problem
 from quorate.files.paths import read_head, try_fsync_directory
@@ -30,28 +30,28 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import Claim, ClaimEvidence, ClaimRefused, Progress, StorageLost
 
-LOCAL_TYPES: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs", "overlay"})
+LOCAL_FS_TYPES: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs", "overlay"})
 """Local file systems, on which a lock is released as soon as its holder dies."""
-NO_LOCKS: Final = frozenset({"nfs", "cifs", "smb3", "smbfs", "fuse.sshfs", "fuse.s3fs", "vboxsf", "9p"})
+UNRELIABLE_LOCK_FS_TYPES: Final = frozenset({"nfs", "cifs", "smb3", "smbfs", "fuse.sshfs", "fuse.s3fs", "vboxsf", "9p"})
 """File systems whose locks are only node-local, or can be lost: NFS before version 4, and emulations."""
-READ_ATTEMPTS: Final = 5
+CLAIM_READ_ATTEMPTS: Final = 5
 
 _FLOCK: Final = struct.Struct("hhqqi4x")
 
 
-class Directory:
+class DirectoryStorage:
     """Implements `QuorumStorage` in a directory."""
 
     def __init__(self, path: Path, *, timeout_s: float, find_mount: Callable[[Path], Mount] = mount_of) -> None:
         """Use the directory `path`. An operation that takes longer than `timeout_s` raises StorageLost."""
         self.path = path
         self._find_mount = find_mount
-        self.worker = Worker(str(path), timeout_s)
+        self.worker = StorageIoThread(str(path), timeout_s)
 
     @property
     def lock_ends_with_holder(self) -> bool:
         """True if a lock is released as soon as its holder dies, which only local file systems do."""
-        return self._find_mount(self.path).type in LOCAL_TYPES
+        return self._find_mount(self.path).type in LOCAL_FS_TYPES
 
     async def check(self) -> tuple[Problem, ...]:
         """Return problems if the directory is missing, is not writable, or lacks working locks."""
@@ -63,7 +63,7 @@ class Directory:
 
     async def claim(
         self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
-    ) -> DirectoryControl:
+    ) -> LockedDirectory:
         """Lock the quorum directory, check its data, and record this node as its holder.
 
         Raises ClaimRefused and StorageLost.
@@ -81,7 +81,7 @@ class Directory:
                 os.close(lock)
 
         try:
-            return DirectoryControl(self, await self.worker.run(work), taken.pop())
+            return LockedDirectory(self, await self.worker.run(work), taken.pop())
         except BaseException:
             await self.worker.clean_up(release_lock)  # a hung operation may still take the lock
             raise
@@ -94,10 +94,10 @@ class Directory:
             return (error("quorum_directory_missing", where=where, path=where),)
         mount = self._find_mount(self.path)
         kind = mount.type
-        if kind in NO_LOCKS:
+        if kind in UNRELIABLE_LOCK_FS_TYPES:
             return (error("quorum_storage_without_locks", where=where, path=where, type=kind),)
         # A file server enforces its own permissions, and often squashes root to `nobody`.
-        if reason := change_problem(where) if kind in LOCAL_TYPES else replace_problem(str(mount.point)):
+        if reason := change_problem(where) if kind in LOCAL_FS_TYPES else replace_problem(str(mount.point)):
             return (error("quorum_directory_unsafe", where=where, path=where, reason=reason),)
         trial = self.path / f".trial-{secrets.token_hex(4)}"
         try:
@@ -162,7 +162,7 @@ class Directory:
 
     def _held_problem(self) -> Problem:
         holder = "another process"
-        with contextlib.suppress(OSError, claim_block.BadBlock):
+        with contextlib.suppress(OSError, claim_block.CorruptClaimBlock):
             read = self.read_claim()
             holder = f"node {read[0].node}" if read is not None else holder
         return error("quorum_storage_held", where=str(self.path), holder=holder)
@@ -180,17 +180,17 @@ class Directory:
     def read_claim(self) -> tuple[Claim, bool] | None:
         """Read the claim file. Return the holder's claim, and whether it has released the quorum storage.
 
-        Return None if there is no claim. Raises OSError and BadBlock.
+        Return None if there is no claim. Raises OSError and CorruptClaimBlock.
         """
-        for attempt in range(READ_ATTEMPTS):
+        for attempt in range(CLAIM_READ_ATTEMPTS):
             try:
                 # Reopen the file for each attempt: NFS guarantees fresh data only after an open.
-                return claim_block.decode(read_head(str(self.path / "claim"), claim_block.BLOCK_BYTES + 1))
+                return claim_block.decode(read_head(str(self.path / "claim"), claim_block.CLAIM_BLOCK_BYTES + 1))
             except FileNotFoundError:
                 self.path.stat()
                 return None
-            except claim_block.BadBlock:
-                if attempt == READ_ATTEMPTS - 1:
+            except claim_block.CorruptClaimBlock:
+                if attempt == CLAIM_READ_ATTEMPTS - 1:
                     raise
         return None
 
@@ -208,10 +208,10 @@ class Directory:
             os.close(descriptor)
 
 
-class DirectoryControl:
+class LockedDirectory:
     """The handle of a quorum directory whose lock this node holds. Implements `Control`."""
 
-    def __init__(self, storage: Directory, claim: Claim, lock: int) -> None:
+    def __init__(self, storage: DirectoryStorage, claim: Claim, lock: int) -> None:
         self._storage = storage
         self._lock = lock
         self._lost = False

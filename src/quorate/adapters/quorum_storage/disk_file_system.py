@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import file_systems
-from quorate.adapters.disk_ids import read_tag
+from quorate.adapters.disk_ids import read_blkid_tag
 from quorate.files.paths import fsync_directory
 from quorate.model.problems import Problem, error
 
-PROGRESS_FILE: Final = "quorate-progress"
+RAFT_PROGRESS_FILE: Final = "quorate-progress"
 
 
 class DiskFileSystem:
@@ -31,7 +31,7 @@ class DiskFileSystem:
     def problems(self) -> tuple[Problem, ...]:
         """Return problems if the device has no suitable file system, or is already mounted. Raises OSError."""
         found = []
-        if (kind := self._kind()) not in file_systems.CAN_BE_SHUT_DOWN:
+        if (kind := self._probe_fs_type()) not in file_systems.SHUTDOWN_CAPABLE_FS_TYPES:
             has = kind or "no file system"
             found.append(error("quorum_disk_without_file_system", where="storage", path=self._device, found=has))
         if points := self._mount_points():
@@ -48,8 +48,8 @@ class DiskFileSystem:
     def attach(self) -> str:
         """Mount the file system of an unused device, and return its root directory. Raises OSError."""
         self.require_unused()  # otherwise the kernel would reuse the existing superblock and its stale cache
-        kind = self._kind()
-        if kind not in file_systems.CAN_BE_SHUT_DOWN:
+        kind = self._probe_fs_type()
+        if kind not in file_systems.SHUTDOWN_CAPABLE_FS_TYPES:
             raise OSError(f"{self._device} has {kind or 'no file system'}, but needs ext4 or XFS")
         self.descriptors = (file_systems.mount_detached(self._device, kind),)
         return str(self._root())
@@ -62,7 +62,7 @@ class DiskFileSystem:
             with contextlib.suppress(OSError):  # after errors, XFS has shut itself down, and opens nothing
                 directory = os.open(self._root(), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
                 try:
-                    file_systems.shut_down_at(directory)
+                    file_systems.shut_down_by_fd(directory)
                 finally:
                     os.close(directory)
         (mount,), self.descriptors = self.descriptors, ()
@@ -70,14 +70,14 @@ class DiskFileSystem:
 
     def read_progress(self) -> bytes:
         """Return the stored record of the etcd member's Raft term and index, or b"" if none. Raises OSError."""
-        path = self._root() / PROGRESS_FILE
+        path = self._root() / RAFT_PROGRESS_FILE
         return path.read_bytes() if path.exists() else b""
 
     def write_progress(self, block: bytes) -> None:
         """Replace and fsync the record of the etcd member's Raft term and index. Raises OSError."""
-        is_first = not (self._root() / PROGRESS_FILE).exists()
+        is_first = not (self._root() / RAFT_PROGRESS_FILE).exists()
         (self._root() / "member").mkdir(mode=0o700, exist_ok=True)
-        descriptor = os.open(self._root() / PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        descriptor = os.open(self._root() / RAFT_PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             os.pwrite(descriptor, block, 0)
             os.fdatasync(descriptor)
@@ -91,8 +91,10 @@ class DiskFileSystem:
             raise OSError(errno.ESTALE, f"{self._device} is not mounted any more")
         return Path(f"/proc/self/fd/{self.descriptors[0]}")
 
-    def _kind(self) -> str:
-        return read_tag(self._device, "TYPE")
+    def _probe_fs_type(self) -> str:
+        return read_blkid_tag(self._device, "TYPE")
 
     def _mount_points(self) -> str:
-        return ", ".join(str(mount.point) for mount in file_systems.mounts_of(file_systems.real_path(self._device)))
+        return ", ".join(
+            str(mount.point) for mount in file_systems.mounts_of(file_systems.resolve_device_path(self._device))
+        )

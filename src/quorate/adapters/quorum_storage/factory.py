@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Literal
 
-from quorate.adapters.quorum_storage.block_device import BlockDevice
-from quorate.adapters.quorum_storage.directory import Directory
+from quorate.adapters.quorum_storage.block_device import BlockDeviceStorage
+from quorate.adapters.quorum_storage.directory import DirectoryStorage
 from quorate.adapters.quorum_storage.disk_file_system import DiskFileSystem
 from quorate.adapters.scsi.disks import open_disk
 from quorate.ports.quorum_storage import QuorumStorage
@@ -16,8 +16,8 @@ def open_storage(kind: Literal["directory", "block_device"], path: Path, *, time
     """Return the adapter for the quorum storage at `path`. Operations raise StorageLost after `timeout_s`."""
     match kind:
         case "directory":
-            return Directory(path, timeout_s=timeout_s)
+            return DirectoryStorage(path, timeout_s=timeout_s)
         case "block_device":
-            return BlockDevice(
+            return BlockDeviceStorage(
                 lambda: open_disk(str(path), timeout_s=timeout_s), DiskFileSystem(path), timeout_s=timeout_s
             )

@@ -9,8 +9,8 @@ from typing import TypeVar
 
 from quorate.adapters.quorum_storage.object_bucket import Bucket
 from quorate.adapters.quorum_storage.witness_credentials import read_credentials
-from quorate.adapters.quorum_storage.witness_objects import CONCURRENT_WRITERS, ObjectWitness
-from quorate.adapters.quorum_storage.witness_share import ShareWitness
+from quorate.adapters.quorum_storage.witness_objects import CAS_TEST_WRITER_COUNT, ObjectStoreWitness
+from quorate.adapters.quorum_storage.witness_share import FileShareWitness
 from quorate.model.problems import Problem, Refused
 from quorate.model.quorum.light_address import LightKind, ShareAddress, parse_light_address
 from quorate.ports.light_witness import LightWitness
@@ -36,10 +36,10 @@ def open_light_witness(
     if address is None or problems:
         raise Refused(problems)
     if isinstance(address, ShareAddress):
-        return ShareWitness(Path(address.path), cluster, timeout_s=timeout_s)
+        return FileShareWitness(Path(address.path), cluster, timeout_s=timeout_s)
     assert read is not None, "only a share goes without"
-    return ObjectWitness(
-        Bucket(address, read, timeout_s=timeout_s, max_requests=CONCURRENT_WRITERS), cluster, timeout_s=timeout_s
+    return ObjectStoreWitness(
+        Bucket(address, read, timeout_s=timeout_s, max_requests=CAS_TEST_WRITER_COUNT), cluster, timeout_s=timeout_s
     )
 
 

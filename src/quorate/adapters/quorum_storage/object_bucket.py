@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, Literal, TypeVar
 from urllib.parse import urlsplit
 
 from quorate.adapters.quorum_storage.object_client import ObjectStoreClient, open_object_store
-from quorate.adapters.quorum_storage.witness_credentials import Credentials
+from quorate.adapters.quorum_storage.witness_credentials import ObjectStoreCredentials
 from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES
@@ -35,7 +35,7 @@ class BucketUnavailable(Exception):
     """Raised if the object store did not respond, or the outcome of the request is unknown."""
 
 
-class BucketDenied(BucketUnavailable):
+class BucketAccessDenied(BucketUnavailable):
     """Raised if the object store denies access. Nothing was executed."""
 
 
@@ -58,13 +58,13 @@ _DENIED: Final = {"PermissionDeniedError", "UnauthenticatedError"}
 class Bucket:
     """The objects under one prefix in a bucket.
 
-    Each method times out after `timeout_s`, and raises BucketUnavailable or BucketDenied.
+    Each method times out after `timeout_s`, and raises BucketUnavailable or BucketAccessDenied.
     """
 
     def __init__(
         self,
         address: S3Address | AzureAddress,
-        credentials: Callable[[], Credentials],
+        credentials: Callable[[], ObjectStoreCredentials],
         *,
         timeout_s: float,
         max_requests: int,
@@ -120,7 +120,7 @@ class Bucket:
             elif type(problem).__name__ not in _DENIED:
                 raise BucketUnavailable(description) from problem
             self._opened = None
-            raise BucketDenied(description) from problem
+            raise BucketAccessDenied(description) from problem
 
     def _get(self, opened: ObjectStoreClient, name: str) -> StoredObject | None:
         import obstore
@@ -177,7 +177,7 @@ class Bucket:
         with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
             status = http.send(HttpRequest("DELETE", url, timeout_s=self._timeout_s, max_bytes=0, truncate=True)).status
         if status in {401, 403}:
-            raise BucketDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
+            raise BucketAccessDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
         if status >= 300 and status != 404:
             raise BucketUnavailable(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, cast
 
-from quorate.adapters.quorum_storage.witness_credentials import Credentials
+from quorate.adapters.quorum_storage.witness_credentials import ObjectStoreCredentials
 from quorate.model.quorum.light_address import AzureAddress, S3Address
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ class ObjectStoreClient:
 
 
 def open_object_store(
-    address: S3Address | AzureAddress, credentials: Credentials, timeout_s: float
+    address: S3Address | AzureAddress, credentials: ObjectStoreCredentials, timeout_s: float
 ) -> ObjectStoreClient:
     """Import obstore and create a client, without sending a request. Raises obstore's errors.
 
@@ -64,7 +64,7 @@ def open_object_store(
             return ObjectStoreClient(_azure(address, credentials.account_key, sas_token, client), sas_token, context)
 
 
-def _s3(address: S3Address, credentials: Credentials, client: ClientConfig) -> S3Store:
+def _s3(address: S3Address, credentials: ObjectStoreCredentials, client: ClientConfig) -> S3Store:
     from obstore.store import S3Store
 
     def keys() -> S3Credential:

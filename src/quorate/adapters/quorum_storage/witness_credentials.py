@@ -31,7 +31,7 @@ _PATTERNS: Final = {
 
 
 @dataclass(frozen=True, slots=True, repr=False)
-class Credentials:
+class ObjectStoreCredentials:
     """Credentials for an S3 or Azure witness. If empty, obstore uses the instance role or the environment."""
 
     access_key_id: str = ""
@@ -42,9 +42,9 @@ class Credentials:
     """PEM certificates of CAs to trust in addition to the system's."""
 
 
-def read_credentials(path: Path, kind: Literal["s3", "azure"]) -> Credentials:
+def read_credentials(path: Path, kind: Literal["s3", "azure"]) -> ObjectStoreCredentials:
     """Read the S3 or Azure credentials from light-witness.toml. Raises Refused with every problem found."""
-    raw = _tables(path)
+    raw = _read_toml(path)
     problems: list[Problem] = []
     for table, content in raw.items():
         if table not in _KEYS:
@@ -57,10 +57,10 @@ def read_credentials(path: Path, kind: Literal["s3", "azure"]) -> Credentials:
         raise Refused(problems)
     chosen = dict(raw.get(kind, {}))
     ca_file = chosen.pop("ca_file", "")
-    return Credentials(**chosen, ca=_certificates(path, Path(ca_file)) if ca_file else b"")
+    return ObjectStoreCredentials(**chosen, ca=_certificates(path, Path(ca_file)) if ca_file else b"")
 
 
-def _tables(path: Path) -> dict[str, dict[str, str]]:
+def _read_toml(path: Path) -> dict[str, dict[str, str]]:
     """Return the tables of light-witness.toml. Raises Refused. An error never contains a line of the file."""
     try:
         # Open the file only once, so that the checked mode and the content belong to the same inode. O_NONBLOCK keeps a

@@ -16,17 +16,17 @@ import asyncio
 import secrets
 from typing import Final
 
-from quorate.adapters.quorum_storage.object_bucket import Bucket, BucketDenied, BucketUnavailable, StoredObject
+from quorate.adapters.quorum_storage.object_bucket import Bucket, BucketAccessDenied, BucketUnavailable, StoredObject
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import LightRecord
 from quorate.ports.light_witness import WitnessLost
 
-CONCURRENT_WRITERS: Final = 5
+CAS_TEST_WRITER_COUNT: Final = 5
 """Number of concurrent writers with which `check` tests the object store."""
 
 
-class ObjectWitness:
+class ObjectStoreWitness:
     """A two-node tie-breaker record in an S3 or Azure object store. Implements `LightWitness`."""
 
     def __init__(self, bucket: Bucket, cluster: str, *, timeout_s: float) -> None:
@@ -42,7 +42,7 @@ class ObjectWitness:
         try:
             if failed := await self._test_conditional_writes(trial):
                 problems.append(error("witness_store_unfit", where="witness", test=failed))
-        except BucketDenied as denied:
+        except BucketAccessDenied as denied:
             problems.append(error("witness_store_denied", where="witness", problem=denied))
         except BucketUnavailable as lost:
             problems.append(error("witness_store_unusable", where="witness", problem=lost))
@@ -80,7 +80,7 @@ class ObjectWitness:
         content = encode(wanted)
         try:
             etag = await self._bucket.put(self._name, content, replaces=found.etag if found is not None else None)
-        except BucketDenied:
+        except BucketAccessDenied:
             raise
         except BucketUnavailable:
             if await self._is_stored(wanted):
@@ -110,7 +110,7 @@ class ObjectWitness:
             return "replace an object that has not changed (If-Match)"
         if await self._bucket.put(trial, b"fourth", replaces=first) is not None:
             return "replace an object only if it has not changed (If-Match)"
-        contents = [b"writer %d" % number for number in range(CONCURRENT_WRITERS)]
+        contents = [b"writer %d" % number for number in range(CAS_TEST_WRITER_COUNT)]
         puts = (self._bucket.put(trial, content, replaces=replaced) for content in contents)
         # Wait for all writers, even if one fails, so that no writer writes after the test object was removed.
         results = await asyncio.gather(*puts, return_exceptions=True)
@@ -118,7 +118,7 @@ class ObjectWitness:
         winners = [content for content, etag in zip(contents, etags, strict=True) if etag is not None]
         found = await self._bucket.get(trial)
         if len(winners) != 1:
-            return f"let 1 of {CONCURRENT_WRITERS} simultaneous writers succeed, and not {len(winners)}"
+            return f"let 1 of {CAS_TEST_WRITER_COUNT} simultaneous writers succeed, and not {len(winners)}"
         if found is None or found.content != winners[0]:
             return "read what was written last"
         return ""

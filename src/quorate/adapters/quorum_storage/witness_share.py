@@ -17,7 +17,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.quorum_storage.worker import Worker
+from quorate.adapters.quorum_storage.worker import StorageIoThread
 from quorate.files.paths import locate_file, open_regular, read_head, try_fsync_directory
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error
@@ -25,20 +25,20 @@ from quorate.model.quorum.light_witness import MAX_RECORD_BYTES, LightRecord
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.quorum_storage import StorageLost
 
-PREFIX: Final = "generation-"
-_GENERATION: Final = re.compile(f"{PREFIX}([0-9]{{1,18}})")
-KEPT_GENERATIONS: Final = 8
+GENERATION_DIR_PREFIX: Final = "generation-"
+_GENERATION: Final = re.compile(f"{GENERATION_DIR_PREFIX}([0-9]{{1,18}})")
+RETAINED_GENERATIONS: Final = 8
 """Number of generations to keep. It exceeds the number of swaps possible while a listing is stale."""
 
 
-class ShareWitness:
+class FileShareWitness:
     """A two-node tie-breaker record on an SMB or NFS share. Implements `LightWitness`."""
 
     def __init__(self, share: Path, cluster: str, *, timeout_s: float) -> None:
         """Keep the witness record in the directory `share`. Operations raise WitnessLost after `timeout_s`."""
         self._share = share
         self._path = share / f"quorate-{cluster}"
-        self._worker = Worker(str(share), timeout_s)
+        self._worker = StorageIoThread(str(share), timeout_s)
 
     async def check(self) -> tuple[Problem, ...]:
         """Return problems if the share is missing, is read-only, or lacks the exclusive rename that `swap` needs."""
@@ -83,7 +83,7 @@ class ShareWitness:
 
     def _generations(self) -> list[int]:
         try:
-            names = [entry.name for entry in os.scandir(self._path) if entry.name.startswith(PREFIX)]
+            names = [entry.name for entry in os.scandir(self._path) if entry.name.startswith(GENERATION_DIR_PREFIX)]
         except FileNotFoundError:
             self._share.stat()  # raises an error if the share itself is missing
             return []
@@ -115,12 +115,12 @@ class ShareWitness:
         finally:
             shutil.rmtree(staging, ignore_errors=True)
         try_fsync_directory(self._path)
-        for generation in self._generations()[:-KEPT_GENERATIONS]:
+        for generation in self._generations()[:-RETAINED_GENERATIONS]:
             shutil.rmtree(self._directory(generation), ignore_errors=True)
         return True
 
     def _directory(self, generation: int) -> Path:
-        return self._path / f"{PREFIX}{generation}"
+        return self._path / f"{GENERATION_DIR_PREFIX}{generation}"
 
 
 def _write_through(path: Path, content: bytes) -> None:

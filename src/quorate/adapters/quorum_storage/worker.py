@@ -16,7 +16,7 @@ from quorate.ports.quorum_storage import ClaimRefused, StorageLost
 T = TypeVar("T")
 
 
-class Worker:
+class StorageIoThread:
     """Runs blocking storage I/O in a dedicated thread, with timeouts. `name` appears in error messages."""
 
     def __init__(

@@ -12,7 +12,7 @@ from typing import Final, Protocol
 
 from quorate.model.base import LocalValue
 
-RESPONSE_BYTES: Final = 8192
+PR_IN_ALLOCATION_BYTES: Final = 8192
 """Allocation length for responses: enough for 1000 registrations. A cluster has at most 64 nodes with a few paths
 each."""
 
@@ -23,7 +23,7 @@ _IN, _OUT = 0x5E, 0x5F
 _KEYS, _RESERVATION = 0, 1
 
 
-class Status(IntEnum):
+class ScsiStatus(IntEnum):
     """SCSI status codes."""
 
     GOOD = 0x00
@@ -42,7 +42,7 @@ class ReservationType(IntEnum):
     """*Write exclusive, registrants only*: every path with a registered key may write, whatever its key is."""
 
 
-class Action(IntEnum):
+class ServiceAction(IntEnum):
     """Service actions of PERSISTENT RESERVE OUT."""
 
     REGISTER = 0
@@ -53,15 +53,15 @@ class Action(IntEnum):
     REGISTER_AND_IGNORE = 6
 
 
-class ScsiProblem(Exception):
+class ScsiError(Exception):
     """Raised if the device did not execute a command, or its response is malformed."""
 
 
-class Conflict(ScsiProblem):
+class ReservationConflict(ScsiError):
     """Raised if another node holds the SCSI reservation, or this node's key is no longer registered."""
 
 
-class Unsupported(ScsiProblem):
+class UnsupportedCommand(ScsiError):
     """Raised if the device does not support a command."""
 
 
@@ -75,7 +75,7 @@ class ScsiResponse(LocalValue):
     """The additional sense code and its qualifier (ASC/ASCQ), as one number."""
 
 
-class Transport(Protocol):
+class ScsiTransport(Protocol):
     """Sends SCSI commands synchronously. Raises OSError if the device is unreachable."""
 
     def send(self, command: bytes, data: bytes) -> ScsiResponse:
@@ -89,15 +89,17 @@ class Transport(Protocol):
 
 def read_reservation_command() -> bytes:
     """Return the command that reads the reservation (PERSISTENT RESERVE IN, READ RESERVATION)."""
-    return struct.pack(">BB5xHB", _IN, _RESERVATION, RESPONSE_BYTES, 0)
+    return struct.pack(">BB5xHB", _IN, _RESERVATION, PR_IN_ALLOCATION_BYTES, 0)
 
 
 def read_keys_command() -> bytes:
     """Return the command that reads the registered keys (PERSISTENT RESERVE IN, READ KEYS)."""
-    return struct.pack(">BB5xHB", _IN, _KEYS, RESPONSE_BYTES, 0)
+    return struct.pack(">BB5xHB", _IN, _KEYS, PR_IN_ALLOCATION_BYTES, 0)
 
 
-def out_command(action: Action, key: int, new_key: int, reservation_type: ReservationType) -> tuple[bytes, bytes]:
+def reserve_out_command(
+    action: ServiceAction, key: int, new_key: int, reservation_type: ReservationType
+) -> tuple[bytes, bytes]:
     """Return the command that changes keys or the reservation (PERSISTENT RESERVE OUT), and its parameters.
 
     `key` is the key of this node. `new_key` is the key to register or to preempt.
@@ -114,27 +116,27 @@ class Reservation(LocalValue):
 
 
 def decode_reservation(data: bytes) -> Reservation:
-    """Parse a READ RESERVATION response. Raises ScsiProblem if it is truncated."""
+    """Parse a READ RESERVATION response. Raises ScsiError if it is truncated."""
     length = _length(data)
     if length == 0:
         return Reservation(0, 0)
     if length < 16 or len(data) < 24:
-        raise ScsiProblem(f"the device sent only {len(data)} bytes of a reservation with {length} bytes")
+        raise ScsiError(f"the device sent only {len(data)} bytes of a reservation with {length} bytes")
     key, kind = struct.unpack(">Q5xB", data[8:22])
     return Reservation(key, kind & 0x0F)
 
 
 def decode_keys(data: bytes) -> tuple[int, ...]:
-    """Parse a READ KEYS response. Raises ScsiProblem if it is truncated."""
+    """Parse a READ KEYS response. Raises ScsiError if it is truncated."""
     length = _length(data)
     if length % 8 or len(data) < 8 + length:
-        raise ScsiProblem(f"the device sent only {len(data)} bytes of keys with {length} bytes")
+        raise ScsiError(f"the device sent only {len(data)} bytes of keys with {length} bytes")
     return struct.unpack(f">{length // 8}Q", data[8 : 8 + length])
 
 
 def _length(data: bytes) -> int:
     if len(data) < 8:
-        raise ScsiProblem(f"the device sent only {len(data)} bytes, which is too short for a response")
+        raise ScsiError(f"the device sent only {len(data)} bytes, which is too short for a response")
     return int.from_bytes(data[4:8])
 
 
@@ -151,26 +153,26 @@ def decode_sense(sense: bytes) -> tuple[int, int]:
 
 
 def was_executed(response: ScsiResponse, what: str) -> bool:
-    """Return True if the command succeeded, and False if it must be retried. Otherwise raise ScsiProblem."""
+    """Return True if the command succeeded, and False if it must be retried. Otherwise raise ScsiError."""
     match response.status:
-        case Status.GOOD:
+        case ScsiStatus.GOOD:
             return True
-        case Status.RESERVATION_CONFLICT:
-            raise Conflict(f"{what}: reservation conflict")
-        case Status.BUSY | Status.TASK_SET_FULL:
+        case ScsiStatus.RESERVATION_CONFLICT:
+            raise ReservationConflict(f"{what}: reservation conflict")
+        case ScsiStatus.BUSY | ScsiStatus.TASK_SET_FULL:
             return False
-        case Status.CHECK_CONDITION if response.sense_key == _UNIT_ATTENTION:
+        case ScsiStatus.CHECK_CONDITION if response.sense_key == _UNIT_ATTENTION:
             return False
-        case Status.CHECK_CONDITION if response.sense_key == _NO_SENSE:
+        case ScsiStatus.CHECK_CONDITION if response.sense_key == _NO_SENSE:
             return False
-        case Status.CHECK_CONDITION if response.sense_key == _ILLEGAL_REQUEST:
-            raise Unsupported(f"{what}: illegal request (code {response.sense_code:04x})")
-        case Status.CHECK_CONDITION if (response.sense_key, response.sense_code) == _COMMUNICATION_FAILURE:
-            raise ScsiProblem(
+        case ScsiStatus.CHECK_CONDITION if response.sense_key == _ILLEGAL_REQUEST:
+            raise UnsupportedCommand(f"{what}: illegal request (code {response.sense_code:04x})")
+        case ScsiStatus.CHECK_CONDITION if (response.sense_key, response.sense_code) == _COMMUNICATION_FAILURE:
+            raise ScsiError(
                 f"{what}: the storage reports a communication failure (if it is Debian with targetcli, create the "
                 "directory /etc/rtslib-fb-target/pr there)"
             )
         case _:
-            raise ScsiProblem(
+            raise ScsiError(
                 f"{what}: status {response.status:02x}, sense {response.sense_key:x}, code {response.sense_code:04x}"
             )

@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Protocol
 
 from quorate.adapters import file_systems
-from quorate.adapters.scsi.commands import ScsiResponse, Transport
-from quorate.adapters.scsi.multipathd import Multipathd
+from quorate.adapters.scsi.commands import ScsiResponse, ScsiTransport
+from quorate.adapters.scsi.multipathd import MultipathdClient
 from quorate.adapters.scsi.sg_device import SgDevice
 
 
-class DiskPath(Transport, Protocol):
+class DiskPath(ScsiTransport, Protocol):
     """One I/O path from this machine to a (multipath) SCSI disk. All methods raise OSError."""
 
     def disable(self) -> None:
@@ -51,19 +51,19 @@ class Disk(Protocol):
         ...
 
 
-class NotReservable(OSError):
+class DiskNotReservable(OSError):
     """Raised if a path is not a reservable disk. The message names the path and the reason."""
 
 
 def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
-    """Open a whole disk, with `timeout_s` as the command timeout. Raises NotReservable and OSError.
+    """Open a whole disk, with `timeout_s` as the command timeout. Raises DiskNotReservable and OSError.
 
     An `exclusive` open fails while this machine uses the disk. Close the disk soon: after a new iSCSI login, the same
     name refers to a new device.
     """
     status = Path(disk).stat()
     if not stat.S_ISBLK(status.st_mode):
-        raise NotReservable(f"{disk} is no block device")
+        raise DiskNotReservable(f"{disk} is no block device")
     sysfs_path = Path(f"/sys/dev/block/{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}")
     return _OpenDisk(disk, multipath_paths(disk, sysfs_path), timeout_s, exclusive=exclusive)
 
@@ -71,21 +71,21 @@ def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
 def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
     """Return the sysfs directories of a multipath disk's paths, or None for a single-path disk.
 
-    `sysfs_path` is the disk's own sysfs directory. Raises NotReservable.
+    `sysfs_path` is the disk's own sysfs directory. Raises DiskNotReservable.
     """
     mapping = _dm_uuid(sysfs_path)
     if (sysfs_path / "partition").exists() or mapping.startswith("part"):
-        raise NotReservable(f"{disk} is a partition, and only a whole disk can be reserved")
+        raise DiskNotReservable(f"{disk} is a partition, and only a whole disk can be reserved")
     if mapping.startswith("LVM-"):
-        raise NotReservable(f"{disk} is a logical volume, and only its volume group can reserve the disks")
+        raise DiskNotReservable(f"{disk} is a logical volume, and only its volume group can reserve the disks")
     if mapping.startswith("mpath-"):
         return sorted(sysfs_path.glob("slaves/*"))
     if (sysfs_path / "dm").exists():
-        raise NotReservable(f"{disk} is encrypted or built on other disks, and cannot be reserved")
+        raise DiskNotReservable(f"{disk} is encrypted or built on other disks, and cannot be reserved")
     for holder in sysfs_path.glob("holders/*"):
         if _dm_uuid(holder).startswith("mpath-"):
             whole = f"/dev/disk/by-id/dm-uuid-{_dm_uuid(holder)}"
-            raise NotReservable(f"{disk} is only one path of a multipath disk; use {whole}")
+            raise DiskNotReservable(f"{disk} is only one path of a multipath disk; use {whole}")
     return None
 
 
@@ -129,7 +129,7 @@ class _OneOfPaths:
     def __init__(self, sysfs_path: Path, timeout_s: float) -> None:
         self._sysfs_path = sysfs_path
         self._timeout_s = timeout_s
-        self._multipathd = Multipathd(timeout_s)
+        self._multipathd = MultipathdClient(timeout_s)
 
     def send(self, command: bytes, data: bytes) -> ScsiResponse:
         with contextlib.closing(self._open()) as device:

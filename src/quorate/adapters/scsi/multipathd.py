@@ -14,18 +14,20 @@ import sys
 from pathlib import Path
 from typing import Final
 
-SOCKET: Final = "\0/org/kernel/linux/storage/multipathd"
-DISABLED: Final = Path("/run/quorate/disabled-paths")
+MULTIPATHD_SOCKET: Final = "\0/org/kernel/linux/storage/multipathd"
+DISABLED_PATHS_DIRECTORY: Final = Path("/run/quorate/disabled-paths")
 """Directory with a marker file for each path that Quorate has disabled."""
 
 _LENGTH: Final = struct.Struct("N")
 _MAX_BYTES: Final = 200
 
 
-class Multipathd:
+class MultipathdClient:
     """Fails and reinstates multipath paths, named like `sdb`, through multipathd. All methods raise OSError."""
 
-    def __init__(self, timeout_s: float, address: str = SOCKET, markers: Path = DISABLED) -> None:
+    def __init__(
+        self, timeout_s: float, address: str = MULTIPATHD_SOCKET, markers: Path = DISABLED_PATHS_DIRECTORY
+    ) -> None:
         self._timeout_s = timeout_s
         self._address = address
         self._markers = markers

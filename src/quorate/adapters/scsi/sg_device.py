@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.scsi.commands import ScsiResponse, Status, decode_sense
+from quorate.adapters.scsi.commands import ScsiResponse, ScsiStatus, decode_sense
 
 SG_IO: Final = 0x2285
 _TO_DEVICE, _FROM_DEVICE, _NO_DATA = -2, -3, -1
@@ -94,5 +94,7 @@ class SgDevice:
             what = f"{self._device}: host status {header.host_status:#x}, driver status {header.driver_status:#x}"
             raise OSError(errno.EIO, what)
         received = data.raw[: max(0, len(data) - header.resid)] if direction == _FROM_DEVICE else b""
-        key, code = decode_sense(sense.raw[: header.sb_len_wr]) if header.status == Status.CHECK_CONDITION else (0, 0)
+        key, code = (
+            decode_sense(sense.raw[: header.sb_len_wr]) if header.status == ScsiStatus.CHECK_CONDITION else (0, 0)
+        )
         return ScsiResponse(header.status, received, key, code)

@@ -15,35 +15,35 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final, TypeVar
 
-from quorate.adapters.scsi.commands import Conflict, Reservation, ReservationType, ScsiProblem
+from quorate.adapters.scsi.commands import Reservation, ReservationConflict, ReservationType, ScsiError
 from quorate.adapters.scsi.disks import Disk, DiskPath
-from quorate.adapters.scsi.reservations import Reservations
+from quorate.adapters.scsi.reservations import ReservationClient
 
 T = TypeVar("T")
 
-ROUNDS: Final = 8
+MAX_PREEMPT_ROUNDS: Final = 8
 """Maximum attempts to remove the other keys, which the previous holder of a quorum disk can still change."""
 
 
 class SharedDisk:
-    """Reads and changes the reservation of an open disk. All methods raise OSError and ScsiProblem."""
+    """Reads and changes the reservation of an open disk. All methods raise OSError and ScsiError."""
 
     def __init__(self, disk: Disk) -> None:
         self._paths = disk.paths
         self._is_multipath = disk.is_multipath
         self._reservation_type = ReservationType.REGISTRANTS if disk.is_multipath else ReservationType.HOLDER
-        self._failed: dict[DiskPath, OSError | ScsiProblem] = {}
+        self._failed: dict[DiskPath, OSError | ScsiError] = {}
         """Failed paths. They get no further commands, because each could take the full timeout."""
 
     def reservation(self) -> Reservation:
         """Return the disk's current reservation."""
-        return self._on_any(Reservations.reservation)
+        return self._on_any(ReservationClient.reservation)
 
     def keys(self) -> tuple[int, ...]:
         """Return the registered keys, one for each path of each machine."""
-        return self._on_any(Reservations.keys)
+        return self._on_any(ReservationClient.keys)
 
-    def working_path(self) -> Reservations:
+    def working_path(self) -> ReservationClient:
         """Return the reservation interface of a disk path that is known to work."""
         self.reservation()
         return self._over(self._working()[0])
@@ -51,34 +51,34 @@ class SharedDisk:
     def take(self, key: int, previous: int) -> None:
         """Register `key`, and preempt the SCSI reservation of `previous`, or reserve the disk if that is 0.
 
-        Nothing on this node may write to the disk until this call returns. Raises Conflict, and unregisters `key`, if
+        Nothing on this node may write to the disk until this call returns. Raises ReservationConflict, and unregisters `key`, if
         another key has taken the reservation in the meantime.
         """
         self._on_each(lambda path: path.register(key))
-        with contextlib.suppress(Conflict):
+        with contextlib.suppress(ReservationConflict):
             # If a path of this node held the reservation with a previous key, the new key keeps it.
             if self.reservation().key != key:
                 self._on_any(lambda path: path.preempt(key, previous) if previous else path.reserve(key))
-        if not self._shut_others_out(key):
+        if not self._preempt_other_keys(key):
             self._on_each(lambda path: path.register(0))
-            raise Conflict("another key has the reservation")
+            raise ReservationConflict("another key has the reservation")
         _try_each(self._failed, lambda path: path.disable())  # the disk would refuse their writes when they are back
         _try_each(self._working(), lambda path: path.enable())
 
-    def keep(self, key: int) -> bool:
+    def verify_reservation(self, key: int) -> bool:
         """Return True if `key` still holds the SCSI reservation. If so, also register it on paths that lack it."""
         try:
             if self._is_multipath:
                 self.renew(key, key)
                 return True
-        except Conflict:
+        except ReservationConflict:
             return False
         return self.reservation().key == key
 
     def renew(self, key: int, new_key: int) -> None:
         """Replace `key` with `new_key`, and register the paths that have no key yet.
 
-        Raises Conflict if `key` does not hold the reservation any more.
+        Raises ReservationConflict if `key` does not hold the reservation any more.
         """
         if not self._is_multipath:
             self._on_any(lambda path: path.change_key(key, new_key))
@@ -87,7 +87,7 @@ class SharedDisk:
         # If the path that holds the reservation has failed, another path with the key takes it.
         if new_key != key and without_key != self._working() and self.reservation().key == key:
             _try_each(self._failed, lambda path: path.disable())
-            self._on_registered(lambda path: path.preempt_own(new_key, key))
+            self._on_registered(lambda path: path.preempt_without_abort(new_key, key))
         self._require_reservation(new_key)
         if disabled := _try_each(without_key, lambda path: path.disable()):
             self._on_each(lambda path: path.register(new_key), disabled)
@@ -98,9 +98,9 @@ class SharedDisk:
     def release(self, key: int) -> None:
         """Release the SCSI reservation if `key` holds it, and unregister `key`. This node must no longer write."""
         try:
-            with contextlib.suppress(Conflict):
+            with contextlib.suppress(ReservationConflict):
                 if self._is_multipath:  # this also removes the key of paths that have failed
-                    self._on_registered(lambda path: path.preempt_own(key, key))
+                    self._on_registered(lambda path: path.preempt_without_abort(key, key))
                 self._on_registered(lambda path: path.release(key))
             self._on_each(lambda path: path.change_key(key, 0))
         finally:
@@ -110,58 +110,60 @@ class SharedDisk:
         """Reinstate the multipath paths that were disabled for lack of a key. This node must not be writing."""
         _try_each(self._paths, lambda path: path.enable())
 
-    def _shut_others_out(self, key: int) -> bool:
+    def _preempt_other_keys(self, key: int) -> bool:
         """Return True as soon as only this node can write, or False if `key` does not hold the reservation."""
-        for _ in range(ROUNDS):
+        for _ in range(MAX_PREEMPT_ROUNDS):
             if self.reservation() != Reservation(key, self._reservation_type):
                 return False
             if not self._is_multipath or (keys := set(self.keys())) == {key}:
                 return True
             for other in keys - {key}:
-                with contextlib.suppress(Conflict):
-                    self._on_any(partial(Reservations.preempt, key=key, victim=other))
+                with contextlib.suppress(ReservationConflict):
+                    self._on_any(partial(ReservationClient.preempt, key=key, victim=other))
         return False
 
     def _require_reservation(self, key: int) -> None:
-        """Raise Conflict unless `key` holds the reservation. Remove the key first, because it would permit writes."""
+        """Raise ReservationConflict unless `key` holds the reservation. Remove the key first, because it would permit writes."""
         if self.reservation().key != key:
             self._on_each(lambda path: path.change_key(key, 0))
-            raise Conflict("another key has the reservation")
+            raise ReservationConflict("another key has the reservation")
 
-    def _over(self, path: DiskPath) -> Reservations:
-        return Reservations(path, self._reservation_type)
+    def _over(self, path: DiskPath) -> ReservationClient:
+        return ReservationClient(path, self._reservation_type)
 
     def _working(self) -> list[DiskPath]:
         return [path for path in self._paths if path not in self._failed]
 
-    def _on_any(self, step: Callable[[Reservations], T], paths: Iterable[DiskPath] | None = None) -> T:
+    def _on_any(self, step: Callable[[ReservationClient], T], paths: Iterable[DiskPath] | None = None) -> T:
         """Call `step` on the first disk path that responds. A reservation conflict is raised, not retried."""
         for path in self._working() if paths is None else paths:
             try:
                 return step(self._over(path))
-            except Conflict:
+            except ReservationConflict:
                 raise
-            except (OSError, ScsiProblem) as problem:
+            except (OSError, ScsiError) as problem:
                 self._failed[path] = problem
         raise next(reversed(self._failed.values()), OSError("the disk has no path"))
 
-    def _on_registered(self, step: Callable[[Reservations], None]) -> None:
-        """Call `step` on the first disk path that accepts it. Raises Conflict if none does."""
+    def _on_registered(self, step: Callable[[ReservationClient], None]) -> None:
+        """Call `step` on the first disk path that accepts it. Raises ReservationConflict if none does."""
         for path in self._working():
-            with contextlib.suppress(OSError, ScsiProblem):
+            with contextlib.suppress(OSError, ScsiError):
                 self._on_any(step, [path])
                 return
         self._require_path()
-        raise Conflict("no path of this node has the key")
+        raise ReservationConflict("no path of this node has the key")
 
-    def _on_each(self, step: Callable[[Reservations], None], paths: Iterable[DiskPath] | None = None) -> list[DiskPath]:
+    def _on_each(
+        self, step: Callable[[ReservationClient], None], paths: Iterable[DiskPath] | None = None
+    ) -> list[DiskPath]:
         """Call `step` on every working disk path. Return the paths that reported a reservation conflict."""
         refused = []
         for path in self._working() if paths is None else paths:
-            with contextlib.suppress(OSError, ScsiProblem):
+            with contextlib.suppress(OSError, ScsiError):
                 try:
                     self._on_any(step, [path])
-                except Conflict:
+                except ReservationConflict:
                     refused.append(path)
         self._require_path()
         return refused

@@ -28,7 +28,7 @@ class ChannelClosed(BaseException):
     """Raised if the peer process closed the socket. It is a `BaseException`, so that jobs do not catch it."""
 
 
-class Outcome(LocalValue):
+class CallOutcome(LocalValue):
     """The return value or exception of a call, for sending between the daemon and a worker process.
 
     An exception is stored as type, args and attributes, because pickle cannot rebuild one with a custom `__init__`.
@@ -55,14 +55,14 @@ class _Callback(LocalValue):
     kwargs: dict[str, object]
 
 
-def _outcome_of(call: Callable[[], object]) -> Outcome:
+def _outcome_of(call: Callable[[], object]) -> CallOutcome:
     try:
-        return Outcome(call())
+        return CallOutcome(call())
     except MemoryError:
         raise
     except Exception as error:  # noqa: BLE001 - the other end raises it
         error.add_note("".join(traceback.format_tb(error.__traceback__)))
-        return Outcome(error=(type(error), error.args, vars(error)))
+        return CallOutcome(error=(type(error), error.args, vars(error)))
 
 
 class _Channel:
@@ -114,7 +114,7 @@ class _Proxy:
         return call
 
 
-def serve(connection: socket.socket) -> None:
+def serve_jobs(connection: socket.socket) -> None:
     """In a worker process, run jobs until the daemon closes the socket. Raises MemoryError."""
     _to_daemon.set(channel := _Channel(connection))
     with contextlib.suppress(ChannelClosed):
@@ -122,7 +122,7 @@ def serve(connection: socket.socket) -> None:
             channel.send(_outcome_of(channel.receive()))
 
 
-async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcome:
+async def submit_job(connection: socket.socket, job: Callable[[], object]) -> CallOutcome:
     """Send a job to a worker process, serve its calls back into the daemon, and return its outcome.
 
     Raises ChannelClosed. After an error or a cancellation, close the worker's socket, which also ends this call's
@@ -144,12 +144,12 @@ async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcom
             return result
         return asyncio.run_coroutine_threadsafe(first_of(for_caller(result), abort_at_end()), loop).result()
 
-    def converse() -> Outcome:
+    def converse() -> CallOutcome:
         with own:  # the owner may close `connection` at any time, and its number could be reused
             channel.send(job)
             while isinstance(message := channel.receive(), _Callback):
                 channel.send(_outcome_of(partial(execute, message)))
-            return cast("Outcome", message)
+            return cast("CallOutcome", message)
 
     with use_pool(None):  # a worker runs one job at a time, and waiting for it must not use a pool's thread
         try:

@@ -22,13 +22,13 @@ from quorate.runtime.tasks import start_task
 T = TypeVar("T")
 P = ParamSpec("P")
 
-IDLE_S: Final = 30.0
-GRACE_S: Final = 3.0
+WORKER_IDLE_TIMEOUT_S: Final = 30.0
+JOB_CANCEL_GRACE_S: Final = 3.0
 """Seconds that a job may continue after cancellation, so that impatient callers do not kill every starting worker."""
 log: Final = logging.getLogger("quorate.api")
 
 
-class Limits(LocalValue):
+class WorkerLimits(LocalValue):
     """Resource limits of a worker. `time_s` applies to each job, and separately to its wait in the queue."""
 
     time_s: float = 60.0
@@ -37,21 +37,21 @@ class Limits(LocalValue):
     """The nice value. With 19, a worker would need half a minute to start beside one busy program."""
 
 
-LIMITS: Final[dict[WorkerName, Limits]] = {
-    "viewer": Limits(),
-    "operator": Limits(),
-    "administrator": Limits(time_s=300.0, memory_mib=2048, nice=5),
-    "plans": Limits(time_s=300.0, memory_mib=2048, nice=5),
-    "forecast": Limits(time_s=180.0),
-    "viewer-forecast": Limits(time_s=180.0),
-    "logs": Limits(nice=5),
+WORKER_LIMITS: Final[dict[WorkerName, WorkerLimits]] = {
+    "viewer": WorkerLimits(),
+    "operator": WorkerLimits(),
+    "administrator": WorkerLimits(time_s=300.0, memory_mib=2048, nice=5),
+    "plans": WorkerLimits(time_s=300.0, memory_mib=2048, nice=5),
+    "forecast": WorkerLimits(time_s=180.0),
+    "viewer-forecast": WorkerLimits(time_s=180.0),
+    "logs": WorkerLimits(nice=5),
 }
 
 
 class WorkerProcess:
     """Runs jobs in a child process that starts on demand and dies with the daemon."""
 
-    def __init__(self, name: WorkerName, limits: Limits) -> None:
+    def __init__(self, name: WorkerName, limits: WorkerLimits) -> None:
         self._name, self._limits = name, limits
         self._lock = asyncio.Lock()
         self._idle: tuple[asyncio.Task[Problem], socket.socket, asyncio.TimerHandle] | None = None
@@ -68,20 +68,24 @@ class WorkerProcess:
         try:
             return await asyncio.shield(running)
         except asyncio.CancelledError:
-            asyncio.get_running_loop().call_later(GRACE_S, running.cancel)
+            asyncio.get_running_loop().call_later(JOB_CANCEL_GRACE_S, running.cancel)
             raise
 
     async def _run(self, job: Callable[[], T]) -> T:
-        from quorate.adapters.worker.channel import ChannelClosed, submit  # an idle node does not need pickle
+        from quorate.adapters.worker.channel import ChannelClosed, submit_job  # an idle node does not need pickle
 
         process, connection = self._take_idle() or self._start()
         try:
             async with asyncio.timeout(self._limits.time_s):
                 try:
-                    outcome = await submit(connection, job)
+                    outcome = await submit_job(connection, job)
                 except ChannelClosed:
                     raise self._refusal(await process) from None
-            self._idle = process, connection, asyncio.get_running_loop().call_later(IDLE_S, process.cancel)
+            self._idle = (
+                process,
+                connection,
+                asyncio.get_running_loop().call_later(WORKER_IDLE_TIMEOUT_S, process.cancel),
+            )
         except TimeoutError:
             raise self._refusal(error("worker_limit", limit=f"{self._limits.time_s:g} s")) from None
         finally:
@@ -118,7 +122,7 @@ class WorkerProcess:
             ).run()
         except OSError as problem:
             return error("worker_failed", problem=f"did not start: {problem.strerror}")
-        if ended.status == program.OUT_OF_MEMORY:
+        if ended.status == program.OUT_OF_MEMORY_EXIT_STATUS:
             return error("worker_limit", limit=f"{self._limits.memory_mib} MiB of memory")
         if ended.errors:
             log.warning("worker %s: %s", self._name, ended.errors[-2000:].decode(errors="replace"))

@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.runtime.process_setup import lower_priority
 
-OUT_OF_MEMORY: Final = 12
+OUT_OF_MEMORY_EXIT_STATUS: Final = 12
 
 
 def main() -> None:
@@ -19,12 +19,12 @@ def main() -> None:
     lower_priority(nice)
     resource.setrlimit(resource.RLIMIT_DATA, (memory_bytes, memory_bytes))
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a core dump could contain secrets
-    from quorate.adapters.worker.channel import serve  # imported late, so that it loads at low priority
+    from quorate.adapters.worker.channel import serve_jobs  # imported late, so that it loads at low priority
 
     try:
-        serve(socket.socket(fileno=descriptor))
+        serve_jobs(socket.socket(fileno=descriptor))
     except MemoryError:
-        os._exit(OUT_OF_MEMORY)
+        os._exit(OUT_OF_MEMORY_EXIT_STATUS)
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.http_connection import TimedProtocol
+from quorate.adapters.http_connection import RequestTimeoutProtocol
 from quorate.api.listeners.unauthenticated import UnauthenticatedConnections
 from quorate.certificates import parse_certificate
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
@@ -69,7 +69,7 @@ def peer_uid(connection: socket.socket) -> int:
     return int(user_id)
 
 
-class CallerProtocol(TimedProtocol):
+class CallerProtocol(RequestTimeoutProtocol):
     """Serves the HTTP requests of one connection, and authenticates its caller."""
 
     caller_with_key: Callable[[str], Caller] | None = None

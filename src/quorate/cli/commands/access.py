@@ -62,7 +62,7 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
       quorate user certificate ann --role operator
     """
     from quorate.adapters import pki
-    from quorate.adapters.contexts import ClientContext, new_directory, safe_file_name, write_files
+    from quorate.adapters.contexts import ClientContext, create_context_directory, safe_file_name, write_context_files
     from quorate.schema.objects import ClusterStatus
     from quorate.schema.users import IssuedCertificate, UserCertificateRequest
 
@@ -72,7 +72,7 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
     key = pki.generate_key()
     request = pki.create_csr(key, "user").decode()
     request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)
-    with new_directory(directory_path) as opened:
+    with create_context_directory(directory_path) as opened:
         issued = session.cluster.request(IssuedCertificate, "POST", "users", body=request_body)
         profile = ClientContext(
             cluster=issued.cluster,
@@ -82,7 +82,7 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
             authority=issued.authority,
             servers=issued.servers,
         )
-        write_files(opened, profile)
+        write_context_files(opened, profile)
     if session.as_json:
         return session.print_json(
             {"name": name, "role": role, "expires_at": issued.expires_at, "folder": str(directory_path)}

@@ -6,7 +6,7 @@ from collections.abc import Hashable
 from typing import Final
 
 MAX_LINES: Final = 10
-"""How many lines of one kind are written within `PERIOD_S`."""
+"""How many lines of one kind are written within `RATE_LIMIT_PERIOD_S`."""
 PERIOD_S: Final = 60.0
 
 

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_launch_command, find_binary
 from quorate.adapters.etcd.wal import UnreadableWal, has_wrong_member_id, read_wal_end
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.timings import PROFILES, Timings
@@ -85,7 +85,7 @@ def member_settings(
 
 
 def etcd_binary(setting: str) -> Path:
-    """Return the etcd path set in node.toml, or else search for the binary. Raises EtcdMissing."""
+    """Return the etcd path set in node.toml, or else search for the binary. Raises EtcdBinaryNotFound."""
     return Path(setting) if setting else find_binary(os.environ)
 
 
@@ -218,7 +218,7 @@ class LocalMember:
         )
         self._file_paths.store.mkdir(parents=True, exist_ok=True)
         self._context.send_to_sentinel(
-            RunProcess("etcd", command(settings, self._binary, self._context.installed_etcd))
+            RunProcess("etcd", etcd_launch_command(settings, self._binary, self._context.installed_etcd))
         )
 
     async def run(self) -> None:

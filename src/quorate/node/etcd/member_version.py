@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
-from quorate.adapters.etcd.program import EtcdMissing
+from quorate.adapters.etcd.program import EtcdBinaryNotFound
 from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.core.timings.member_timings import has_majority_without, is_profile_changing
@@ -69,7 +69,7 @@ class MemberVersionTask:
         context, pid = self._context, self._context.processes.get("etcd", 0)
         if now_s >= self._check_binary_at_s:
             self._check_binary_at_s = now_s + INSTALLED_INTERVAL_S
-            with contextlib.suppress(EtcdMissing, OSError):  # a package is being replaced
+            with contextlib.suppress(EtcdBinaryNotFound, OSError):  # a package is being replaced
                 await self._check_binary()
             if self._is_unsettled():
                 self._query_at_s = now_s

@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, EtcdMissing, find_binary
+from quorate.adapters.etcd.program import ETCD_BINARY_ENV_VAR, EtcdBinaryNotFound, find_binary
 from quorate.core.membership.etcd_versions import version_change_problems
 from quorate.files.path_rights import command_problem
 from quorate.model.base import CorruptData, LocalValue, decode
@@ -48,8 +48,8 @@ def missing_etcd(setting: str) -> Problem | None:
         return None if os.access(setting, os.X_OK) else error("etcd_not_executable", where=setting, file=setting)
     try:
         find_binary(os.environ)
-    except EtcdMissing:
-        chosen = os.environ.get(BINARY_ENVIRONMENT)
+    except EtcdBinaryNotFound:
+        chosen = os.environ.get(ETCD_BINARY_ENV_VAR)
         return error("etcd_not_executable", where=chosen, file=chosen) if chosen else error("etcd_missing")
     return None
 

@@ -87,5 +87,5 @@ def temporary_member_certificate(
     addresses = {spec.name: spec.fabric_address for spec in replaced_nodes}
     spec = replace(own, addresses={**own.addresses, **addresses})
     certificate = issue_node_certificate(ca, pki.create_csr(key, spec.name), spec)
-    pki.write_files(directory, {key_names.NODE: certificate, key_names.NODE_KEY: key})
+    pki.write_pem_files(directory, {key_names.NODE: certificate, key_names.NODE_KEY: key})
     return MemberTls(directory / key_names.NODE, directory / key_names.NODE_KEY, file_paths.pki / key_names.NODE_CA)

@@ -75,7 +75,7 @@ class CertificateSigner:
         from quorate.adapters import pki
 
         ca = pki.load_ca(self._file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
-        signed = pki.sign_user(ca, certificate_request.encode(), name, expires_s)
+        signed = pki.issue_user_certificate(ca, certificate_request.encode(), name, expires_s)
         return signed.decode(), self.node_ca()
 
     def node_ca(self) -> str:
@@ -91,7 +91,7 @@ class CertificateSigner:
 
         ca = pki.load_ca(self._file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
         names = (address, "127.0.0.1", name)  # not localhost: that name is only in the certificates of nodes
-        signed = pki.sign_node(ca, certificate_request.encode(), name, names, pki.WITNESS_UNIT)
+        signed = pki.issue_node_certificate(ca, certificate_request.encode(), name, names, pki.WITNESS_OU)
         return (
             signed.decode(),
             (self._file_paths.pki / key_names.NODE_CA).read_text(),
@@ -107,7 +107,7 @@ def sign_for_cluster(pki_directory: Path, host_names: Iterable[str]) -> tuple[st
     from quorate.adapters import pki
 
     ca, key = pki.load_ca(pki_directory, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.generate_key()
-    certificate = pki.sign_cluster(ca, key, host_names)
+    certificate = pki.issue_cluster_certificate(ca, key, host_names)
     return (certificate + ca.certificate).decode(), key.decode()
 
 

@@ -40,7 +40,7 @@ def generate_keys(cluster_id: str, number: int) -> SharedKeys:
         user_authority=users.certificate.decode(),
         user_authority_key=users.key.decode(),
         heartbeat_key=os.urandom(key_names.HEARTBEAT_KEY_BYTES).hex(),
-        secret_key=encryption.new_key().decode(),
+        secret_key=encryption.generate_key().decode(),
     )
 
 

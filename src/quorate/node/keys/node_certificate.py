@@ -28,7 +28,7 @@ def issue_node_certificate(ca: CertificateAndKey, request: bytes, node: NodeSpec
     """Return a new certificate for the node, signed by `ca`."""
     from quorate.adapters import pki
 
-    return pki.sign_node(ca, request, node.name, certificate_names(node))
+    return pki.issue_node_certificate(ca, request, node.name, certificate_names(node))
 
 
 def parse_pem(text: str) -> Certificate:

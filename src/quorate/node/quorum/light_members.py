@@ -12,7 +12,7 @@ import contextlib
 from typing import Final, Literal
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.messages import Member, Status
+from quorate.adapters.etcd.messages import Member, StatusResponse
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
@@ -77,7 +77,7 @@ class LightMembers:
         Raises OSError if the member's ID cannot be saved.
         """
         own = self._context.own_spec()
-        status: Status | None = None
+        status: StatusResponse | None = None
         with contextlib.suppress(EtcdError):
             status = await self._context.etcd_client.status(own.client_url, timeout_s=STATUS_TIMEOUT_S)
         if status is not None:

@@ -16,8 +16,8 @@ import os
 import shutil
 from typing import Final
 
-from quorate.adapters.etcd.program import command
-from quorate.adapters.kernel.routes import Routes
+from quorate.adapters.etcd.program import etcd_launch_command
+from quorate.adapters.kernel.routes import RouteManager
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.context import NodeContext
@@ -71,7 +71,7 @@ class LightTemporaryMember:
         )
         settings = replace(settings, peers_from_anywhere=True)
         self._set_address(other, owned=True)
-        argv = command(settings, etcd_binary(context.settings.etcd), context.installed_etcd)
+        argv = etcd_launch_command(settings, etcd_binary(context.settings.etcd), context.installed_etcd)
         context.send_to_sentinel(channel.RunProcess(PROCESS, argv))
         self.replaced_node, self.since = other, boot_time_s()
         return ""
@@ -101,7 +101,7 @@ class LightTemporaryMember:
         managed = self._context.settings.manage_fabric and os.geteuid() == 0
         if not managed or ipaddress.ip_address(spec.fabric_address).is_loopback:
             return
-        with contextlib.closing(Routes()) as routes:
+        with contextlib.closing(RouteManager()) as routes:
             if owned:
                 routes.add_address(spec.fabric_address)
             else:

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_launch_command
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import ControlMode, hears_active_node, wanted_mode
 from quorate.model import keys
@@ -275,7 +275,7 @@ class QuorumResourceTask:
             election_ms=round(timings.store_election_s * 1000),
             tls=MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem"),
         )
-        return command(settings, etcd_binary(self._context.settings.etcd), self._context.installed_etcd)
+        return etcd_launch_command(settings, etcd_binary(self._context.settings.etcd), self._context.installed_etcd)
 
     # ---------------------------------------------------------------- reporting
 

@@ -12,7 +12,7 @@ import contextlib
 import os
 from typing import Final
 
-from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError, GuardMissing
+from quorate.adapters.kernel.packet_filter import AddressGuard, AddressGuardError, AddressGuardMissing
 from quorate.node.hardening import log
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.runtime.clock import boot_time_s
@@ -35,7 +35,7 @@ class SentinelAddressGuard:
         try:
             guard = AddressGuard(TABLE)
             guard.install()
-        except (GuardError, OSError) as problem:
+        except (AddressGuardError, OSError) as problem:
             log(f"the address guard is off: {problem}")
             return
         self._guard = guard
@@ -56,13 +56,13 @@ class SentinelAddressGuard:
         try:
             try:
                 self._guard.renew(left_ms)
-            except GuardMissing:
+            except AddressGuardMissing:
                 self._guard.install()
                 for held in self._handles.held:
                     if isinstance(held, AddressHandle):
                         self._guard.protect(held.address)
                 self._guard.renew(left_ms)
-        except (GuardError, OSError) as problem:
+        except (AddressGuardError, OSError) as problem:
             log(f"the address guard cannot be renewed: {problem}")
 
     def revoke(self) -> bool:
@@ -71,7 +71,7 @@ class SentinelAddressGuard:
             return False
         try:
             self._guard.revoke()
-        except (GuardError, OSError):
+        except (AddressGuardError, OSError):
             return False
         return True
 
@@ -79,7 +79,7 @@ class SentinelAddressGuard:
         """Remove the nftables filter if it no longer covers any virtual IP, and close its socket."""
         if self._guard is None:
             return
-        with contextlib.suppress(GuardError, OSError):
+        with contextlib.suppress(AddressGuardError, OSError):
             if not self._guard.list_protected():
                 self._guard.remove()
         self._guard.close()

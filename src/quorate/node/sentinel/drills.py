@@ -14,7 +14,7 @@ import signal
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from quorate.adapters.kernel.packet_filter import GuardError, Isolation
+from quorate.adapters.kernel.packet_filter import AddressGuardError, IsolationFilter
 from quorate.node.hardening import log
 from quorate.node.sentinel.handles import HandleRegistry, terminate_handle
 from quorate.wire.handles import ProcessHandle
@@ -49,9 +49,9 @@ class DrillRunner:
                 log(f"drill: this node is isolated from the other nodes for {duration_ms} ms")
                 self._ends_at = now + duration_ms / 1000
                 try:
-                    with contextlib.closing(Isolation(TABLE)) as isolation:
+                    with contextlib.closing(IsolationFilter(TABLE)) as isolation:
                         isolation.block(peers, duration_ms)
-                except (GuardError, OSError) as problem:
+                except (AddressGuardError, OSError) as problem:
                     log(f"drill: this node cannot be isolated: {problem}")
             case "kill":
                 log("drill: all processes of this node are killed")
@@ -67,7 +67,10 @@ class DrillRunner:
 
     def _remove_filter(self) -> None:
         if os.geteuid() == 0:
-            with contextlib.suppress(GuardError, OSError), contextlib.closing(Isolation(TABLE)) as isolation:
+            with (
+                contextlib.suppress(AddressGuardError, OSError),
+                contextlib.closing(IsolationFilter(TABLE)) as isolation,
+            ):
                 isolation.remove()
 
 

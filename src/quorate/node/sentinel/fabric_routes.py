@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import contextlib
 
-from quorate.adapters.kernel.routes import Routes
+from quorate.adapters.kernel.routes import RouteManager
 from quorate.core.network.routes import RouteSelector
 from quorate.node.hardening import ProblemLog
 
@@ -20,7 +20,7 @@ class FabricRoutes:
 
     def __init__(self, own_address: str, own_networks: dict[str, str], *, managed: bool) -> None:
         self._own = own_address
-        self._routes = Routes() if managed and own_address and own_address not in own_networks.values() else None
+        self._routes = RouteManager() if managed and own_address and own_address not in own_networks.values() else None
         self.choice = RouteSelector()
         self._problem_log = ProblemLog()
         if self._routes is not None:

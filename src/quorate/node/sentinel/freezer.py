@@ -21,9 +21,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
-from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, restore_routes, static_routes
+from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, list_static_routes, restore_routes
 from quorate.adapters.process import kernel
-from quorate.adapters.process.proc import children_of, state_of
+from quorate.adapters.process.proc import children_of, process_state
 from quorate.core.authority.lease import Suspend
 from quorate.core.authority.messages import GroupLimit
 from quorate.files import cgroups
@@ -115,14 +115,14 @@ class Freezer:
                 raise CannotSuspend("this machine was too slow to freeze the resource hosts")
             self._stop_programs()
             addresses = [held for held in self._handles.held if isinstance(held, AddressHandle)]
-            routes = static_routes() if addresses else []
+            routes = list_static_routes() if addresses else []
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
                 self._exclude(addresses)
             if len(addresses) <= FEW_ADDRESSES or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
-        left = set(static_routes() or ()) if routes else set()
+        left = set(list_static_routes() or ()) if routes else set()
         self._lost_routes = [route for route in routes or () if route not in left]
         self._terminate_others(self._handles.held)
         self._is_settled, self._check_at = False, 0.0
@@ -198,7 +198,9 @@ class Freezer:
     def _runs_outside(self, pid: int) -> bool:
         directory = cgroups.cgroup_directory_of(pid)
         return (
-            directory is not None and not directory.is_relative_to(self._group) and state_of(pid) not in {"", "Z", "X"}
+            directory is not None
+            and not directory.is_relative_to(self._group)
+            and process_state(pid) not in {"", "Z", "X"}
         )
 
     def _remove_addresses(self) -> None:

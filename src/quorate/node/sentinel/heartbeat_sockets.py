@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from quorate.adapters.kernel.announcer import Announcer
-from quorate.adapters.kernel.interfaces import Link, links_and_addresses
+from quorate.adapters.kernel.interfaces import Link, list_links_and_addresses
 from quorate.core.authority.heartbeat_intervals import routed_peer_addresses
 from quorate.core.network.address_announcements import AnnouncementSchedule
 from quorate.node.hardening import log
@@ -280,7 +280,7 @@ def family_of(address: str) -> socket.AddressFamily:
 
 def own_addresses() -> dict[str, OwnAddress]:
     """Return every address of this machine with its interface; empty if the kernel does not respond."""
-    found_links, addresses = links_and_addresses() or ([], [])
+    found_links, addresses = list_links_and_addresses() or ([], [])
     links = {link.index: link for link in found_links}
     found = [one for one in addresses if one.interface_index in links]
     return {one.address: OwnAddress(links[one.interface_index], one.prefix_length) for one in found}

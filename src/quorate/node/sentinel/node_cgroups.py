@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.program_cgroups import HOSTS, is_delegated
+from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, is_delegated
 from quorate.files.cgroups import cgroup_directory, cgroup_of
 
 NODE, RESOURCES, TOOLS = "node", "resources", "tools"
@@ -57,7 +57,7 @@ class NodeCgroups:
     @property
     def hosts(self) -> Path:
         """The cgroup of the resource hosts."""
-        return self.resources / HOSTS
+        return self.resources / RESOURCE_HOSTS_CGROUP
 
     @property
     def tools(self) -> Path:

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.cpu_wait import CpuWait
+from quorate.adapters.process.cpu_wait import CpuWaitMeter
 from quorate.core.authority.timings import Timings
 from quorate.files.cgroups import is_thawed
 from quorate.node.config.paths import FilePaths
@@ -69,7 +69,7 @@ class NodeProcesses:
         self._guard = guard
         self._send = send
         self.hang_detector = HangDetector(timings.hang_limit_s)
-        self._daemon_wait = CpuWait(0)
+        self._daemon_wait = CpuWaitMeter(0)
         self.is_stand_in = False
         self.cannot_suspend = ""
         """Why this node kills all its groups when its lease expires; empty if it can suspend them."""
@@ -213,7 +213,7 @@ class NodeProcesses:
     def _on_start(self, child: Child) -> None:
         if child.name == DAEMON:
             self.hang_detector.on_start(boot_time_s())
-            self._daemon_wait = CpuWait(child.pid)
+            self._daemon_wait = CpuWaitMeter(child.pid)
         self._selector.register(child.pidfd, selectors.EVENT_READ, lambda: self._reap(child))
         self.report()
 

@@ -59,13 +59,13 @@ class PrivilegeDropper:
                     raise OSError("mounts are private on this machine")
                 self._enter_sandbox((self._keys,), self._data[child.name], _paths_in(child.argv))
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
-                _drop_capabilities(capabilities.DROPPED_FOR_ETCD)
+                _drop_capabilities(capabilities.ETCD_DROPPED_CAPABILITIES)
             kernel.set_no_new_privs()
         elif child.name == "console":
             self._confine_console()
         elif child.essential:
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
-                _drop_capabilities(capabilities.NEVER_NEEDED)
+                _drop_capabilities(capabilities.UNNEEDED_CAPABILITIES)
         # A resource host keeps all its privileges, because the resources' programs inherit them.
         if refused:
             log(f"process {child.name} has more rights than it needs: {'; '.join(refused)}")

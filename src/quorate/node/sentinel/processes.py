@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process import kernel
-from quorate.adapters.process.proc import state_of
+from quorate.adapters.process.proc import process_state
 from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log
 from quorate.node.hardening import log
 from quorate.node.sentinel.node_cgroups import NodeCgroups, join_cgroup
@@ -232,7 +232,9 @@ class Children:
 
         The time counts from the first call that found the child in this state.
         """
-        still = [item for item in self.running().items() if self.table[item[0]].stopping or state_of(item[1]) == "T"]
+        still = [
+            item for item in self.running().items() if self.table[item[0]].stopping or process_state(item[1]) == "T"
+        ]
         self._hanging_since = {item: self._hanging_since.get(item, now) for item in still}
         return [name for (name, _), since in self._hanging_since.items() if now - since >= HANG_LIMIT_S]
 

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.kernel.watchdog import Watchdog, WatchdogRefused, open_watchdog
+from quorate.adapters.kernel.watchdog import Watchdog, WatchdogUnusable, open_watchdog
 from quorate.node.hardening import log
 
 FEEDS_PER_TIMEOUT: Final = 10
@@ -57,7 +57,7 @@ class WatchdogFeeder:
             try:
                 open_watchdog(Path(str(left.get("path", ""))), self._now).disarm()
                 log("a previous sentinel had left the watchdog armed; it is disarmed now")
-            except (OSError, WatchdogRefused) as problem:
+            except (OSError, WatchdogUnusable) as problem:
                 log(f"a previous sentinel had left the watchdog armed, and it cannot be disarmed: {problem}")
         self._marker.unlink(missing_ok=True)
 
@@ -69,7 +69,7 @@ class WatchdogFeeder:
             device = open_watchdog(self._path, self._now)
             self._marker.write_text(json.dumps({"boot_id": self._boot_id, "path": str(self._path)}))
             self.armed_s = device.arm(self._timeout_s)
-        except (OSError, WatchdogRefused) as problem:
+        except (OSError, WatchdogUnusable) as problem:
             self._refused = True
             self._marker.unlink(missing_ok=True)
             log(f"the watchdog is not armed: {problem}")

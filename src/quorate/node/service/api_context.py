@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Literal
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.worker.process import LIMITS, WorkerProcess
+from quorate.adapters.worker.process import WORKER_LIMITS, WorkerProcess
 from quorate.control.execution.access import Caller, caller_with_key
 from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import Timings
@@ -83,7 +83,7 @@ class ApiContext:
         self.control = hosts.control
         self.newest_witness_log = SeenWitnessLog(context.file_paths.seen_witness_log).newest
         self.check_node = NodeChecks().run
-        self.workers = {name: WorkerProcess(name, limits) for name, limits in LIMITS.items()}
+        self.workers = {name: WorkerProcess(name, limits) for name, limits in WORKER_LIMITS.items()}
         self.plan_lock = asyncio.Lock()
         self._support = SupportData(context.file_paths, context.view, secret_keys, self.workers["logs"])
         self.read_log, self.read_resource_log = self._support.read_log, self._support.read_resource_log

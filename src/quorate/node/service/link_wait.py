@@ -14,7 +14,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-from quorate.adapters.kernel.interfaces import links_and_addresses
+from quorate.adapters.kernel.interfaces import list_links_and_addresses
 from quorate.model.problems import Problem, warning
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -24,7 +24,7 @@ CHECK_INTERVAL_S: Final = 0.2
 
 def working_addresses() -> frozenset[str] | None:
     """Return this machine's addresses on interfaces with a carrier; None if the kernel does not report them."""
-    found = links_and_addresses()
+    found = list_links_and_addresses()
     if found is None:
         return None
     carrying = {link.index for link in found[0] if link.has_link}

@@ -116,7 +116,7 @@ def _path_violation(manifest: Manifest | None, values: Mapping[str, PropertyValu
 
 
 async def _unit_violation(unit: str) -> Violation | None:
-    if not systemd.is_running():
+    if not systemd.is_booted_with_systemd():
         return Violation(reason="systemd does not run on this node", everywhere=False)
     try:
         status, form = await systemd.inspect_unit(unit)

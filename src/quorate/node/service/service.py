@@ -15,8 +15,8 @@ import sys
 
 from quorate.adapters.alerts import RealAlertSender
 from quorate.adapters.encryption import read_keyring_file
-from quorate.adapters.fencing import InstalledAgents
-from quorate.adapters.process.proc import received_packets
+from quorate.adapters.fencing import FenceAgentRunner
+from quorate.adapters.process.proc import received_packet_count
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import LocalMember
@@ -59,7 +59,7 @@ class Daemon:
             view=context.view,
             wall_s=context.wall_time_s,
             now=boot_time_s(),
-            received_packets=received_packets,
+            received_packets=received_packet_count,
         )
         decision_log = DecisionLog(context.view)
         self._run_loop = run_loop = RunLoop(context, decisions, decision_log)
@@ -87,7 +87,7 @@ class Daemon:
         own_eviction = OwnEviction(context, run_loop=run_loop, shutdown=shutdown)
         api = ApiContext(
             context,
-            agents=InstalledAgents(context.settings.fence_agents),
+            agents=FenceAgentRunner(context.settings.fence_agents),
             alert_sender=RealAlertSender(),
             secret_keys=read_keyring_file(file_paths.secret_keys),
             paths=lambda: decisions.paths,

@@ -108,7 +108,9 @@ def create_cluster(
     progress.start("write the files", options.node_name)
     install_node(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
     users = pki.select_signing_ca(held.user_authorities, held.user_authority_key.encode())
-    administrator = pki.CertificateAndKey(pki.sign_user(users, own_request, record.name, record.expires_s), own_key)
+    administrator = pki.CertificateAndKey(
+        pki.issue_user_certificate(users, own_request, record.name, record.expires_s), own_key
+    )
     warnings = _save_administrator(held.node_authorities, administrator, options.name, node)
     progress.end(100)
     return saved, warnings

@@ -25,12 +25,12 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.data_file import UnreadableData, copy_for_new_cluster, data_file
+from quorate.adapters.etcd.data_file import UnreadableDataFile, copy_for_new_cluster, data_file_path
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.program import MemberSettings, argv
+from quorate.adapters.etcd.program import MemberSettings, etcd_argv
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.adapters.kernel.routes import Routes
+from quorate.adapters.kernel.routes import RouteManager
 from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.timings import PROFILES
 from quorate.core.membership.quarantine import failures_of
@@ -156,7 +156,7 @@ async def _own_addresses(plan: ForceQuorumPlan, *, managed: bool) -> AsyncIterat
     if not managed:
         yield
         return
-    routes = Routes()
+    routes = RouteManager()
     addresses = [spec.fabric_address for spec in (plan.own, *plan.replaced_nodes)]
     try:
         for address in addresses:
@@ -179,7 +179,9 @@ class _MemberProcesses(MutableState):
         version = await in_thread(version_of, binary)
         with await in_thread((directory / f"{settings.name}.log").open, "wb") as log:
             self.logs.append(Path(log.name))
-            self.processes.append(await start_owned(argv(settings, binary, version), etcd_environment(), output=log))
+            self.processes.append(
+                await start_owned(etcd_argv(settings, binary, version), etcd_environment(), output=log)
+            )
 
     async def aclose(self) -> None:
         """Stop all etcd processes that were started."""
@@ -240,15 +242,17 @@ async def _run_new_member(
             await running.start(replace(settings, snapshot_count=1), etcd, directory)
             yield running
         await in_thread(_install, draft, data_dir)
-    except (UnreadableData, OSError) as problem:
+    except (UnreadableDataFile, OSError) as problem:
         raise Refused([error("forcing_data_unusable", path=plan.seed, problem=problem)]) from problem
     finally:
         await in_thread(shutil.rmtree, draft, ignore_errors=True)
 
 
 def _install(draft: Path, data_dir: Path) -> None:
-    if not any(data_file(draft).parent.glob("*.snap")):  # further members would get only the new log, without the keys
-        raise UnreadableData("etcd has written no snapshot")
+    if not any(
+        data_file_path(draft).parent.glob("*.snap")
+    ):  # further members would get only the new log, without the keys
+        raise UnreadableDataFile("etcd has written no snapshot")
     if data_dir.exists():
         never_voted_file(data_dir).unlink(missing_ok=True)  # the voters are lost, so this data may be the newest
         archive_directory(data_dir, never_voted_file(data_dir))

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-from quorate.adapters.etcd.data_file import UnreadableData, data_file, has_mismatched_wal, read_applied_index
+from quorate.adapters.etcd.data_file import UnreadableDataFile, data_file_path, has_mismatched_wal, read_applied_index
 from quorate.control.execution.names import unknown_name
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
@@ -83,7 +83,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorum
     if problems or own is None:
         raise Refused(problems)
     witness_lost = light and "quorum" in {name.casefold() for name in without}
-    written = [path for path in (data_file(seed or data), file_paths.read_position) if path.exists()]
+    written = [path for path in (data_file_path(seed or data), file_paths.read_position) if path.exists()]
     data_at_s = min(path.stat().st_mtime for path in written or [data])
     plan = ForceQuorumPlan(
         identity,
@@ -106,8 +106,8 @@ def _seed(data: Path, own: NodeSpec) -> Path | None:
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
     directories = [*archived_directories(data), *(() if never_voted_file(data).exists() else (data,))]
-    voted = next((directory for directory in reversed(directories) if data_file(directory).exists()), None)
-    with contextlib.suppress(UnreadableData):
+    voted = next((directory for directory in reversed(directories) if data_file_path(directory).exists()), None)
+    with contextlib.suppress(UnreadableDataFile):
         if voted is not None and read_applied_index(data) > read_applied_index(voted):
             return data  # the node had returned, and was catching up without a vote
     return voted

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.pki import write_files
+from quorate.adapters.pki import write_pem_files
 from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue, encode
 from quorate.model.problems import Problem, Refused, error, quoted
@@ -199,9 +199,9 @@ def _undo(file_paths: FilePaths) -> None:
 def _stage(staging: Path, installation: NodeInstallation) -> None:
     create_directory(staging.parent)
     staging.mkdir(mode=0o700)
-    write_files(staging / "pki", installation.pki)
+    write_pem_files(staging / "pki", installation.pki)
     files = {"replica.json": encode(installation.saved_cluster), "identity.json": encode(installation.identity)}
-    write_files(staging, files)
+    write_pem_files(staging, files)
 
 
 @contextlib.contextmanager

@@ -88,7 +88,7 @@ def join_cluster(file_paths: FilePaths, options: JoinOptions, enroll: Enroll) ->
 
 
 def _install(file_paths: FilePaths, response: EnrolmentResponse, key: bytes, ports: Mapping[str, int]) -> None:
-    if not pki.matches_key(response.credentials.certificate.encode(), key):
+    if not pki.certificate_matches_key(response.credentials.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
     me = next(node for node in response.nodes if node.node == response.node)
     identity = Identity(
@@ -128,7 +128,7 @@ def load_or_create_key(directory: Path) -> bytes:
             return kept
     key = pki.generate_key()
     try:
-        pki.write_files(directory, {key_names.NODE_KEY: key})
+        pki.write_pem_files(directory, {key_names.NODE_KEY: key})
     except OSError as problem:
         where = str(directory)
         raise Refused(

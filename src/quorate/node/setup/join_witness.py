@@ -87,7 +87,7 @@ def _response_problems(response: WitnessResponse) -> list[Problem]:
 
 
 def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessResponse, key: bytes) -> WitnessRecord:
-    if not pki.matches_key(response.certificate.encode(), key):
+    if not pki.certificate_matches_key(response.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
     if problems := _response_problems(response):
         raise Refused(problems)
@@ -95,7 +95,7 @@ def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessRe
     if directory.record_path.exists():
         where, cluster, cluster_id = str(directory.path), response.cluster_name, response.cluster_id
         raise Refused([error("witness_already", where=where, cluster=cluster, cluster_id=cluster_id)])
-    pki.write_files(
+    pki.write_pem_files(
         directory.pki,
         {
             key_names.NODE_CA: response.authority.encode(),

@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.backup_files import remove_old_backups, scheduled_name, write_backup
+from quorate.adapters.backup_files import remove_old_backups, scheduled_backup_name, write_backup
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.housekeeping.backup_schedule import is_due
 from quorate.core.view.reasons import node_name
@@ -117,4 +117,4 @@ class BackupTask:
 
 
 def _write(directory: Path, archive: BackupArchive) -> Path:
-    return write_backup(directory / scheduled_name(archive.manifest), archive.manifest, archive.archive)
+    return write_backup(directory / scheduled_backup_name(archive.manifest), archive.manifest, archive.archive)

@@ -39,7 +39,7 @@ class CheckpointCipher:
         from quorate.adapters import encryption
 
         try:
-            key = encryption.read_keyring_file(self._key_file).derived_keys()[0]
+            key = encryption.read_keyring_file(self._key_file).checkpoint_keys()[0]
         except CannotDecrypt as problem:
             raise OSError(str(problem)) from problem
         return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
@@ -55,7 +55,7 @@ class CheckpointCipher:
 
         why = ""
         try:
-            for key in encryption.read_keyring_file(self._key_file).derived_keys():
+            for key in encryption.read_keyring_file(self._key_file).checkpoint_keys():
                 with contextlib.suppress(CannotDecrypt):
                     return encryption.decrypt(key, packed, f"{resource}/{checkpoint.id}")
         except CannotDecrypt as problem:

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
+from quorate.adapters.file_trees import TreeModifiedError, TreeTooLarge, read_tree, tree_metadata, write_tree
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.group_run import BringOnline
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState, FileTree
@@ -213,7 +213,7 @@ class CheckpointTask:
                 tree = await watched.disk.run(lambda: read_tree(path, limit))
                 if await self._save(spec, checkpoint, watched, tree, limit):
                     watched.seen, watched.is_unsaved = seen, False
-            except TreeChanging:
+            except TreeModifiedError:
                 return
             except StoreError as fault:
                 name = self._view.resource_name(spec)

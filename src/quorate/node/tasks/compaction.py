@@ -15,8 +15,8 @@ from collections import deque
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.messages import Member, Status
-from quorate.adapters.etcd.program import QUOTA_BYTES
+from quorate.adapters.etcd.messages import Member, StatusResponse
+from quorate.adapters.etcd.program import QUOTA_BACKEND_BYTES
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import MEMBER_NAME
@@ -57,7 +57,7 @@ class RevisionHistory:
         return found
 
 
-def needs_defragmentation(status: Status, *, full: bool = False) -> bool:
+def needs_defragmentation(status: StatusResponse, *, full: bool = False) -> bool:
     """Return True if more than half of a large etcd data file is unused.
 
     If the store is full, `WASTE_LIMIT_BYTES` of unused space is enough.
@@ -79,7 +79,7 @@ def corruption_problem(name: str) -> Problem:
 class CompactionTask:
     """Compacts etcd's history (on the coordinator), defragments the local etcd member, and reports etcd alarms."""
 
-    def __init__(self, context: NodeContext, quota_bytes: int = QUOTA_BYTES) -> None:
+    def __init__(self, context: NodeContext, quota_bytes: int = QUOTA_BACKEND_BYTES) -> None:
         self._context = context
         self._etcd_client = context.etcd_client
         self.problems: tuple[Problem, ...] = ()

@@ -68,7 +68,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
 async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:
     """Return a problem if `device` cannot be the quorum disk because a resource uses it. Raises StoreError."""
     try:
-        uuid = await DiskExecutor(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_tag(device, "UUID"))
+        uuid = await DiskExecutor(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_blkid_tag(device, "UUID"))
     except (OSError, DiskNotResponding):
         return ()  # the check of the storage refuses a disk that cannot be read
     users, _ = await _read(store)

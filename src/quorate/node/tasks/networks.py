@@ -18,7 +18,7 @@ from quorate.adapters.kernel.interfaces import (
     NetworkChange,
     NetworkChangeSocket,
     has_strict_rp_filter,
-    links_and_addresses,
+    list_links_and_addresses,
 )
 from quorate.core.network.discovery import DiscoveryResult, discover, is_other_machine, reportable_adapters
 from quorate.model import keys
@@ -98,7 +98,7 @@ class NetworkTask:
     async def _write(self) -> bool:
         """Write changed interfaces and networks to the store. Return False if the write must be retried."""
         context, view = self._context, self._context.view
-        guards, found = self._own_guards(), links_and_addresses()
+        guards, found = self._own_guards(), list_links_and_addresses()
         if not guards or view.cluster is None:
             return True  # a change of the missing record starts the next check
         if found is not None:  # otherwise the kernel does not report the interfaces

@@ -38,7 +38,7 @@ class UnitControlTask:
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self.wake = Waker((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.ASSIGNMENT, keys.MEMBER), CHECK_INTERVAL_S)
-        self._has_systemd = context.file_paths.owns_machine and systemd.is_running()
+        self._has_systemd = context.file_paths.owns_machine and systemd.is_booted_with_systemd()
         """False if systemd is not running, or if this node shares its machine with other nodes, as in a test lab."""
         self._must_reload = False
         self._stopping = set[str]()
@@ -74,7 +74,7 @@ class UnitControlTask:
         if await in_thread(install_drop_ins, {unit: form.members for unit, form in forms.items()}):
             self._must_reload = True
         if self._must_reload:
-            await systemd.reload()
+            await systemd.daemon_reload()
             self._must_reload = False
         running = {
             unit: form

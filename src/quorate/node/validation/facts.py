@@ -18,9 +18,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_strict_rp_filter, links_and_addresses
-from quorate.adapters.kernel.neighbours import Neighbours
-from quorate.adapters.process.init_process import PERL
+from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_strict_rp_filter, list_links_and_addresses
+from quorate.adapters.kernel.neighbours import AddressProber
+from quorate.adapters.process.init_process import PERL_PATH
 from quorate.model.base import replace
 from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
 from quorate.model.problems import Problem, Refused, error
@@ -105,7 +105,7 @@ def _software(file_paths: FilePaths) -> tuple[str, tuple[Problem, ...]]:
         settings = load(file_paths.settings)
     except Refused as refused:
         return "", refused.problems
-    problems = [] if os.access(PERL, os.X_OK) else [error("perl_missing", where=PERL, file=PERL)]
+    problems = [] if os.access(PERL_PATH, os.X_OK) else [error("perl_missing", where=PERL_PATH, file=PERL_PATH)]
     etcd = check_etcd(settings)
     return etcd.version, (*problems, *etcd.problems)
 
@@ -135,7 +135,7 @@ def reachable_cidrs() -> tuple[str, ...]:
 
 
 def _reachable() -> list[tuple[Link, InterfaceAddress]]:
-    found = links_and_addresses()
+    found = list_links_and_addresses()
     if found is None:
         return []
     links = {link.index: link for link in found[0] if link.has_link and not link.loopback}
@@ -152,14 +152,14 @@ def mtu_by_address() -> dict[str, int]:
 
 
 async def _own_addresses() -> tuple[MachineAddress, ...]:
-    neighbours = Neighbours(ignores_probes=True)
+    neighbours = AddressProber(ignores_probes=True)
     try:
         return tuple(await asyncio.gather(*(_address(neighbours, link, one) for link, one in _reachable())))
     finally:
         neighbours.close()
 
 
-async def _address(neighbours: Neighbours, link: Link, one: InterfaceAddress) -> MachineAddress:
+async def _address(neighbours: AddressProber, link: Link, one: InterfaceAddress) -> MachineAddress:
     used_by = None
     # A virtual IP can move to another node meanwhile, which would take this probe for a conflict.
     if link.has_neighbours and not one.expires:

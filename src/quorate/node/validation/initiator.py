@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import TypeVar
 
-from quorate.adapters.quorum_storage.worker import Worker
+from quorate.adapters.quorum_storage.worker import StorageIoThread
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.networks import common_networks
 from quorate.core.validation.storage import unused_disks
@@ -53,7 +53,7 @@ async def measure_machines(
     """
     nodes = cluster.nodes if cluster is not None else {}
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)
-    locks, worker = LockTest(keys, secret), Worker("the shared storage", TIMEOUT_S)
+    locks, worker = LockTest(keys, secret), StorageIoThread("the shared storage", TIMEOUT_S)
     openings = {f"{name}'" if name in nodes else name: opening for name, opening in openings.items()}
     report(f"asking {pluralize(len(openings), 'machine')}: {', '.join(openings)}")
     sessions: list[ValidationSession] = []

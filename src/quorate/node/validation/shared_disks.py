@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.quorum_storage.block_device import RENEWAL_MODULUS
-from quorate.adapters.scsi.commands import Conflict, ScsiProblem
+from quorate.adapters.quorum_storage.block_device import RENEWAL_COUNTER_MODULUS
+from quorate.adapters.scsi.commands import ReservationConflict, ScsiError
 from quorate.adapters.scsi.disks import Disk, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.schema.validation import ReservationTrial
@@ -50,7 +50,7 @@ def disk_use(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
         return (
             "it is mounted, or something else on this machine uses it" if in_use else problem.strerror or str(problem)
         )
-    except ScsiProblem as problem:
+    except ScsiError as problem:
         return str(problem)
     return f"machines have registered these keys: {', '.join(f'{key:#x}' for key in keys)}" if keys else ""
 
@@ -64,8 +64,8 @@ def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_for_readi
     """Return the key that holds a disk's reservation, without its renewal counter, or "" if there is none."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
-            key = SharedDisk(opened).reservation().key // RENEWAL_MODULUS
-    except (OSError, ScsiProblem):
+            key = SharedDisk(opened).reservation().key // RENEWAL_COUNTER_MODULUS
+    except (OSError, ScsiError):
         return ""  # another check reports this
     return f"{key:x}" if key else ""
 
@@ -95,7 +95,7 @@ class ReservationTest:
     def close(self) -> None:
         """Remove the reservations and keys of this machine, and close the disks."""
         for disk in self._open.values():
-            with contextlib.suppress(OSError, ScsiProblem):
+            with contextlib.suppress(OSError, ScsiError):
                 SharedDisk(disk).release(self._own_key)
             disk.close()
         self._open.clear()
@@ -103,7 +103,7 @@ class ReservationTest:
     def _for_each(self, trial: Callable[[SharedDisk], ReservationTrial]) -> dict[str, ReservationTrial]:
         found: dict[str, ReservationTrial] = {}
         for name, disk in self._open.items():
-            with contextlib.suppress(OSError, ScsiProblem):
+            with contextlib.suppress(OSError, ScsiError):
                 found[name] = trial(SharedDisk(disk))
         return found
 
@@ -117,11 +117,11 @@ class ReservationTest:
         path = disk.working_path()
         try:
             path.change_key(0, self._own_key)
-        except Conflict:
+        except ReservationConflict:
             return "taken"  # the disk cannot distinguish this machine from one that already has a key
         try:
             path.reserve(self._own_key)
-        except Conflict:
+        except ReservationConflict:
             return "refused"
         finally:
             disk.release(self._own_key)

@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Iterable
 
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
-from quorate.adapters.kernel.routes import Routes
+from quorate.adapters.kernel.routes import RouteManager
 from quorate.model.quorum.witness_host import WitnessedNode
 from quorate.node.hardening import ProblemLog
 
@@ -23,7 +23,7 @@ class WitnessRoutes:
     def __init__(self, own_address: str, peers: PeerClient) -> None:
         self._own = own_address
         self._peers = peers
-        self._routes: Routes | None = None
+        self._routes: RouteManager | None = None
         self._tried: dict[int, int] = {}
         self._problem_log = ProblemLog("witness")
 
@@ -47,7 +47,7 @@ class WitnessRoutes:
             self._tried[node.node] = number
             label = f"route to {node.name} by {gateways[number % len(gateways)]}"
             try:
-                self._routes = self._routes or Routes()
+                self._routes = self._routes or RouteManager()
                 self._routes.set_route(node.fabric_address, gateways[number % len(gateways)], self._own)
             except OSError as problem:
                 self._problem_log.report(label, problem)

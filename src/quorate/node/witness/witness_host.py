@@ -21,7 +21,7 @@ from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member, RangeRequest
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_launch_command
 from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.listeners.unauthenticated import (
@@ -244,7 +244,9 @@ class WitnessedCluster:
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
         self._directory.data_dir(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._directory.log.open("ab") as output:
-            process = await start_owned(command(settings, binary, version), etcd_environment(), output=output)
+            process = await start_owned(
+                etcd_launch_command(settings, binary, version), etcd_environment(), output=output
+            )
         try:
             status = await process.wait()
         finally:

@@ -23,9 +23,9 @@ from quorate.adapters.kernel.interfaces import (
     NetworkChangeSocket,
     RouteSocket,
 )
-from quorate.adapters.kernel.neighbours import Neighbours
-from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError
-from quorate.adapters.kernel.static_routes import StaticRoute, restore_routes, static_routes
+from quorate.adapters.kernel.neighbours import AddressProber
+from quorate.adapters.kernel.packet_filter import AddressGuard, AddressGuardError
+from quorate.adapters.kernel.static_routes import StaticRoute, list_static_routes, restore_routes
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.lease_page import address_lifetime_s
@@ -52,7 +52,7 @@ class AddressTable:
         self._lock = threading.Lock()  # the watchdog thread must not renew an address that the loop is deleting
         self._renewed_s = 0.0
         self._lifetime_s = int(address_lifetime_s(0.0))
-        self.neighbours = Neighbours()
+        self.neighbours = AddressProber()
         self._links: list[Link] = []
         self._cached: dict[InterfaceAddress, None] = {}
         self._static_routes: list[StaticRoute] = []
@@ -84,7 +84,7 @@ class AddressTable:
         """
         began_s = boot_time_s()
         if began_s >= self._cached_until_s:
-            self._static_routes = static_routes() or []
+            self._static_routes = list_static_routes() or []
             with self._lock:
                 self._links, self._cached = self._routes().links(), dict.fromkeys(self._routes().addresses())
             ended_s = boot_time_s()
@@ -103,7 +103,7 @@ class AddressTable:
             if self._guard is None:
                 self._guard = AddressGuard(self._guard_table)
             self._guard.protect(address)
-        except GuardError as problem:
+        except AddressGuardError as problem:
             raise HoldRefused(str(problem)) from problem
 
     def add(self, address: InterfaceAddress, on_loss: Callable[[str], object]) -> None:
@@ -125,7 +125,7 @@ class AddressTable:
             self._routes().delete_address(address)
         self._cached.pop(address, None)
         if self._guard is not None:
-            with contextlib.suppress(GuardError):
+            with contextlib.suppress(AddressGuardError):
                 self._guard.unprotect(address.address)
 
     def holds(self, address: InterfaceAddress) -> bool:

@@ -24,7 +24,7 @@ from quorate.adapters.kernel.interfaces import (
     InterfaceAddress,
     Link,
 )
-from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
+from quorate.adapters.kernel.neighbours import ANNOUNCE_SCHEDULE_S
 from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.handles import HandlesClient
@@ -276,7 +276,7 @@ class HostedAddresses(Addresses):
             # The packet filter does not see a packet socket, so check the lease before every packet.
             return self._lease_is_valid() and self._address_table.holds(self._on_interface(address))
 
-        for times_s in itertools.chain([ANNOUNCE_AFTER_S], itertools.repeat((0.0,))):
+        for times_s in itertools.chain([ANNOUNCE_SCHEDULE_S], itertools.repeat((0.0,))):
             with contextlib.suppress(OSError):  # if the link is down, the address is announced when it returns
                 neighbours = self._address_table.neighbours
                 await neighbours.announce(address.interface_name, address.address, may_announce, times_s)

@@ -95,8 +95,8 @@ class HostedMounts(Mounts):
         disks = {}
         for device in devices:
             try:
-                disks[device] = await DiskExecutor(device, disk_ids.TIMEOUT_S).run(
-                    partial(disk_ids.read_tag, device, "UUID")
+                disks[device] = await DiskExecutor(device, disk_ids.DISK_PROBE_TIMEOUT_S).run(
+                    partial(disk_ids.read_blkid_tag, device, "UUID")
                 )
             except (OSError, DiskNotResponding) as problem:
                 raise DeviceMissing(f"this node cannot read {device}: {problem}") from problem
@@ -116,7 +116,9 @@ class HostedMounts(Mounts):
     async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
         await self._stop_monitor()
         if timeout_ms:
-            self._monitor = DiskMonitor(file_systems.real_path(device), timeout_ms / 1000, self._outages, on_hang)
+            self._monitor = DiskMonitor(
+                file_systems.resolve_device_path(device), timeout_ms / 1000, self._outages, on_hang
+            )
 
     @override
     def disk_hang(self) -> str:
@@ -130,7 +132,7 @@ class HostedMounts(Mounts):
     @override
     def fault(self, device: str, point: str) -> str:
         try:
-            mounts = file_systems.mounts_of(file_systems.real_path(device))
+            mounts = file_systems.mounts_of(file_systems.resolve_device_path(device))
         except OSError as problem:
             return str(problem)
         here = next((mount for mount in mounts if mount.point == self._points.get(point)), None)
@@ -138,7 +140,7 @@ class HostedMounts(Mounts):
             return f"{device} is not mounted on {point}"
         if here.options >= {"rw", "ro"}:  # the mount is read-write, but its superblock has become read-only
             return f"the kernel has made {point} read-only, because {device} has reported errors"
-        if file_systems.has_failed(here):
+        if file_systems.has_file_system_failed(here):
             return f"the kernel has shut down {point}, probably because {device} has reported errors; see dmesg"
         return ""
 
@@ -188,7 +190,7 @@ class HostedMounts(Mounts):
 
     @override
     async def release(self, device: str, grace_ms: int) -> None:
-        path = file_systems.real_path(device)
+        path = file_systems.resolve_device_path(device)
         if path not in self._held:
             return
         for signal_number, timeout_s in ((signal.SIGTERM, grace_ms / 1000), (signal.SIGKILL, KILL_TIMEOUT_S)):
@@ -202,7 +204,7 @@ class HostedMounts(Mounts):
 
     @override
     async def cut(self, device: str) -> None:
-        path = file_systems.real_path(device)
+        path = file_systems.resolve_device_path(device)
         if path not in self._held:
             return
         work = start_task(self._cut(path), f"cut {path}", raises=Exception) if not self.disk_hang() else None
@@ -234,7 +236,7 @@ class HostedMounts(Mounts):
     @override
     async def end_replicated_disk(self, minor: int) -> None:
         try:
-            await in_thread(replicated_disks.take_down, minor)
+            await in_thread(replicated_disks.take_down_drbd_device, minor)
         except OSError as problem:
             raise MountFailed(problem.strerror or str(problem)) from problem
         await self._stop_monitor()
@@ -300,9 +302,9 @@ class HostedMounts(Mounts):
     async def _shut_down(self, path: str, *, write_everything: bool) -> None:
         for mount in self._mounts(path):
             try:
-                await in_thread(file_systems.shut_down, mount, flush=write_everything)
+                await in_thread(file_systems.shut_down_file_system, mount, flush=write_everything)
             except OSError as problem:
-                if mount.type in file_systems.CAN_BE_SHUT_DOWN:
+                if mount.type in file_systems.SHUTDOWN_CAPABLE_FS_TYPES:
                     raise MountFailed(f"{mount.point} cannot be shut down: {problem}") from problem
 
     async def _wait_until_released(self, path: str, *, grace_s: float = 0.0, by_force: bool = False) -> None:
@@ -324,7 +326,9 @@ class HostedMounts(Mounts):
                         self._log(f"these processes keep a copy of the mount, and are killed: {', '.join(named)}")
                         kill_at_s, deadline_s = now_s() + grace_s, deadline_s + grace_s
                 if now_s() >= deadline_s:
-                    killed = await in_thread(hidden_holders.kill_user_suspects, path, number) if kills_left else []
+                    killed = (
+                        await in_thread(hidden_holders.kill_unprivileged_holders, path, number) if kills_left else []
+                    )
                     if not killed:
                         raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
                     self._log(f"these processes are killed: {', '.join(killed)}")
@@ -342,7 +346,7 @@ class HostedMounts(Mounts):
 
 
 def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSystemHandle, list[Mount]]:
-    path = file_systems.real_path(device)
+    path = file_systems.resolve_device_path(device)
     try:
         return path, _handle(path), file_systems.mounts_of(path)
     except OSError as problem:
@@ -362,10 +366,10 @@ async def diagnose_content(device: str, wanted: str) -> str:
 
     Return "" if the type matches, or if the device cannot be read.
     """
-    work = DiskExecutor(device, disk_ids.TIMEOUT_S)
+    work = DiskExecutor(device, disk_ids.DISK_PROBE_TIMEOUT_S)
     try:
-        found = await work.run(partial(disk_ids.read_tag, device, "TYPE"))
-        partition_table = "" if found else await work.run(partial(disk_ids.read_tag, device, "PTTYPE"))
+        found = await work.run(partial(disk_ids.read_blkid_tag, device, "TYPE"))
+        partition_table = "" if found else await work.run(partial(disk_ids.read_blkid_tag, device, "PTTYPE"))
     except (OSError, DiskNotResponding):
         return ""
     if found == wanted or (wanted == "ext4" and found in {"ext2", "ext3"}):
@@ -407,14 +411,14 @@ def _handle(path: str) -> FileSystemHandle | NetworkFileSystemHandle:
 
 
 def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
-    if found := hidden_holders.list_suspects(path, number):
+    if found := hidden_holders.list_suspected_holders(path, number):
         more = f", and {len(found) - MAX_NAMED} more" if found[MAX_NAMED:] else ""
         return f"{path} is still in use: {', '.join(found[:MAX_NAMED])}{more}; stop each such process on this node"
     places = ", ".join(str(mount.point) for mount in with_submounts(mounts)) or "not by a mount of this node"
     return f"{path} is still in use: {places}; no process was found. If this lasts, restart the machine"
 
 
-def _holders(mounts: list[Mount]) -> list[file_systems.Holder]:
+def _holders(mounts: list[Mount]) -> list[file_systems.MountHolder]:
     return [holder for mount in with_submounts(mounts) for holder in file_systems.find_holders(mount)]
 
 

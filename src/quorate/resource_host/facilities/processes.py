@@ -21,7 +21,7 @@ from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
-from quorate.adapters.program_cgroups import Limits, LimitsUnavailable, ProgramCgroup, initial_controllers
+from quorate.adapters.program_cgroups import CgroupLimits, LimitsUnavailable, ProgramCgroup, initial_controllers
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.sandbox_cgroup import sandbox_parent_cgroup
@@ -383,8 +383,8 @@ class ProgramLimiter:
 
     def create_limits(self, program: Program) -> ProgramLimits:
         """Create the cgroup for a program that is about to start. Raises CannotLimit."""
-        limits = Limits(program.max_processes, program.max_memory_mib)
-        if limits == Limits():
+        limits = CgroupLimits(program.max_processes, program.max_memory_mib)
+        if limits == CgroupLimits():
             return ProgramLimits(program, None)
         try:
             return ProgramLimits(program, ProgramCgroup(initial_controllers(), self._names, limits))

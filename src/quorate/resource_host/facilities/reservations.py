@@ -18,8 +18,8 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.adapters import file_systems
-from quorate.adapters.scsi.commands import Conflict, ScsiProblem, Unsupported
-from quorate.adapters.scsi.disks import Disk, NotReservable, open_disk
+from quorate.adapters.scsi.commands import ReservationConflict, ScsiError, UnsupportedCommand
+from quorate.adapters.scsi.disks import Disk, DiskNotReservable, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
@@ -30,7 +30,7 @@ COMMAND_TIMEOUT_S: Final = 10.0
 
 
 def open_data_disk(disk: str) -> Disk:
-    """Open a disk for SCSI-3 persistent reservation commands. Raises NotReservable and OSError."""
+    """Open a disk for SCSI-3 persistent reservation commands. Raises DiskNotReservable and OSError."""
     return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S)
 
 
@@ -53,7 +53,7 @@ class HostedReservations(Reservations):
     @override
     async def reserve(self, disk: str) -> None:
         key = self._resource << 32 | secrets.randbelow(1 << 32)
-        path = file_systems.real_path(disk)
+        path = file_systems.resolve_device_path(disk)
         self._keys[path] = key  # even if this call is interrupted, the disk may soon be reserved
         try:
             await in_thread(self._take, path, key)
@@ -61,28 +61,28 @@ class HostedReservations(Reservations):
             raise  # the key may be registered, so `release` must know it
         except Exception as problem:
             del self._keys[path]
-            if isinstance(problem, NotReservable):
+            if isinstance(problem, DiskNotReservable):
                 raise CannotReserve(str(problem)) from problem
-            if isinstance(problem, OSError | ScsiProblem):
+            if isinstance(problem, OSError | ScsiError):
                 raise CannotReserve(f"{disk} cannot be reserved: {problem}") from problem
             raise
 
     @override
     async def release(self, disk: str) -> None:
-        path = file_systems.real_path(disk)
+        path = file_systems.resolve_device_path(disk)
         key = self._keys.pop(path, None)
         if key is not None:
             try:
                 await in_thread(self._release, path, key)
-            except (OSError, ScsiProblem) as problem:
+            except (OSError, ScsiError) as problem:
                 self._log(f"the reservation of {disk} stays until the next start of the resource: {problem}")
 
     @override
     async def fault(self, disk: str) -> str:
-        path = file_systems.real_path(disk)
+        path = file_systems.resolve_device_path(disk)
         key = self._keys.get(path)
         # A disk that does not respond says nothing about the reservation.
-        with contextlib.suppress(OSError, ScsiProblem):
+        with contextlib.suppress(OSError, ScsiError):
             if key is not None and not await in_thread(self._keep, path, key):
                 return f"this node has lost its reservation of {disk}"
         return ""
@@ -91,7 +91,7 @@ class HostedReservations(Reservations):
 
     def _keep(self, path: str, key: int) -> bool:
         with contextlib.closing(self._open_disk(path)) as disk:
-            return SharedDisk(disk).keep(key)
+            return SharedDisk(disk).verify_reservation(key)
 
     def _take(self, path: str, key: int) -> None:
         with contextlib.closing(self._open_disk(path)) as disk:
@@ -104,10 +104,10 @@ class HostedReservations(Reservations):
                 if not self._lease_is_valid():
                     raise HoldRefused("this node's lease has expired")
                 reservations.take(key, previous)
-            except Conflict as problem:
+            except ReservationConflict as problem:
                 raise HoldRefused(f"another node has reserved {path} at the same time") from problem
-            except (OSError, ScsiProblem) as problem:
-                if isinstance(problem, Unsupported) and not previous:
+            except (OSError, ScsiError) as problem:
+                if isinstance(problem, UnsupportedCommand) and not previous:
                     raise
                 # The disk supports reservations, so it must not be used without one: both nodes could have a key now.
                 raise HoldRefused(f"{path} has failed while this node reserved it: {problem}") from problem

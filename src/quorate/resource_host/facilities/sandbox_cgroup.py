@@ -31,13 +31,13 @@ async def sandbox_parent_cgroup() -> Path | None:
 async def _find_parent() -> Path | None:
     own = PurePosixPath(cgroup_of())
     unit = next((group for group in (own, *own.parents) if group.suffix == ".service"), None)
-    if unit is None or os.geteuid() != 0 or not systemd.is_running() or not mounts_are_shared():
+    if unit is None or os.geteuid() != 0 or not systemd.is_booted_with_systemd() or not mounts_are_shared():
         return None
     if not (cgroup_directory(str(unit)) / "cgroup.kill").exists():  # cgroup v1, or a kernel before 5.14
         return None
     needed = {"KillMode": "mixed", "SendSIGKILL": "yes", "Delegate": "yes", "MainPID": str(os.getppid())}
     try:
-        if await systemd.show(unit.name, *needed) != needed:
+        if await systemd.show_unit_properties(unit.name, *needed) != needed:
             return None
     except systemd.SystemdFailed as problem:
         raise CannotStart(f"systemd does not report the settings of {unit.name}: {problem}") from problem

@@ -59,7 +59,7 @@ class HostedUnits(Units):
 
     @override
     async def missing(self, unit: str) -> str:
-        if not systemd.is_running():
+        if not systemd.is_booted_with_systemd():
             return "systemd does not run on this node"
         return "" if (await self._status(unit)).exists else f"this node has no systemd unit {unit}"
 
@@ -70,11 +70,11 @@ class HostedUnits(Units):
 
     @override
     async def running(self, unit: str) -> bool:
-        return systemd.is_running() and (await self._status(unit)).runs
+        return systemd.is_booted_with_systemd() and (await self._status(unit)).runs
 
     @override
     async def start(self, unit: str, on_end: Callable[[str], None]) -> None:
-        if not systemd.is_running():
+        if not systemd.is_booted_with_systemd():
             raise UnitMissing("systemd does not run on this node")
         status, form = await self._examine(unit)
         if not status.exists:
@@ -126,7 +126,7 @@ class HostedUnits(Units):
     @override
     async def stop(self, unit: str) -> None:
         self._stop_watching(unit)
-        if not systemd.is_running():
+        if not systemd.is_booted_with_systemd():
             return
         if not stop_list_path(unit).exists():
             members = self._members.get(unit) or (await self._examine(unit))[1].members
@@ -139,7 +139,7 @@ class HostedUnits(Units):
     @override
     async def kill(self, unit: str) -> None:
         self._stop_watching(unit)
-        if not systemd.is_running():
+        if not systemd.is_booted_with_systemd():
             return
         try:
             await stop_completely(unit)

@@ -62,21 +62,21 @@ def backup(
         refuse_options("with --check", "pass_phrase_file", "ask", "reason")
         _check(session, Path(checked))
     elif target is not None:
-        from quorate.adapters.encryption import new_key_parameters
+        from quorate.adapters.encryption import new_scrypt_parameters
         from quorate.model.backup.archive import BackupRequest
 
-        form = new_key_parameters()
+        form = new_scrypt_parameters()
         key = key_of_backup(pass_phrase_file, form, ask=ask, new=True)
         _write(session, target, BackupRequest(pass_phrase=form, key=key) if key else BackupRequest(), reason)
 
 
 def _write(session: Session, target: str, request: BackupRequest, reason: str) -> None:
-    from quorate.adapters.backup_files import target_problems, write_backup
+    from quorate.adapters.backup_files import check_backup_target, write_backup
     from quorate.model.backup.archive import BackupArchive
     from quorate.model.problems import Refused
 
     target_path = Path(target)
-    problems = target_problems(target_path / "x" if target.endswith("/") else target_path)
+    problems = check_backup_target(target_path / "x" if target.endswith("/") else target_path)
     if problems:
         raise Refused(problems)
     query = {"reason": reason} if reason else {}

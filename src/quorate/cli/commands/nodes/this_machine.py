@@ -136,7 +136,7 @@ def _check_installation(root: Path) -> dict[str, str]:
 
     Raise Refused if the daemon would reject them, because the sentinel would only restart it forever.
     """
-    from quorate.adapters.process.init_process import PERL
+    from quorate.adapters.process.init_process import PERL_PATH
     from quorate.files.path_rights import change_problem
     from quorate.model.problems import Refused, error
     from quorate.node.config.identity import load_identity, load_saved_cluster
@@ -157,7 +157,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     problems = check_files(file_paths, identity, load_saved_cluster(file_paths, identity))
     etcd = check_etcd_of_node(file_paths, settings, identity.name)
     problems += etcd.problems
-    problems += () if os.access(PERL, os.X_OK) else (error("perl_missing", where=PERL, file=PERL),)
+    problems += () if os.access(PERL_PATH, os.X_OK) else (error("perl_missing", where=PERL_PATH, file=PERL_PATH),)
     if problems:
         raise Refused(problems)
     return {VERSION_VARIABLE: etcd.version}
