@@ -177,7 +177,7 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
 async def test_viewer_who_has_used_up_the_share_of_the_event_loop_waits_and_others_do_not(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(caller_limits, "CPU_SHARE", 1e-9)
+    monkeypatch.setattr(caller_limits, "CPU_SHARE_PER_CALLER", 1e-9)
     monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 1)
     async with rest.remote("viewer") as viewer, rest.remote("administrator") as administrator:
         assert (await viewer.get("/v1/me")).is_success
@@ -201,7 +201,7 @@ async def test_node_works_on_few_queries_of_a_caller_at_a_time(role: Role, only_
         started.append(1)
         await release.wait()
 
-    with caller_limits.CallerLimits().admit(Caller("vera", role)) as share:
+    with caller_limits.CallerLimiter().admit(Caller("vera", role)) as share:
         async with asyncio.TaskGroup() as requests:
             for _ in range(10):
                 requests.create_task(share.run(work, only_reads=only_reads))
@@ -218,9 +218,9 @@ async def test_cpu_time_of_threads_counts_for_the_share_of_a_viewer() -> None:
             pass
 
     began_s = boot_time_s()
-    with caller_limits.CallerLimits().admit(Caller("vera", Role.VIEWER)) as share:
+    with caller_limits.CallerLimiter().admit(Caller("vera", Role.VIEWER)) as share:
         await asyncio.create_task(share.run(lambda: in_thread(compute)))
-        assert share._used_until_s >= began_s + 0.05 / caller_limits.CPU_SHARE
+        assert share._used_until_s >= began_s + 0.05 / caller_limits.CPU_SHARE_PER_CALLER
 
 
 def test_agent_with_an_unknown_encoding_is_unusable(agent: Path) -> None:

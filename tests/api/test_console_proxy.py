@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_in_memory import make_pki
 
-from quorate.api.listeners.console_proxy import MAX_PER_ADDRESS, ConsoleProxy
+from quorate.api.listeners.console_proxy import MAX_CONNECTIONS_PER_ADDRESS, ConsoleProxy
 from quorate.files import key_names
 from quorate.node.config.paths import FilePaths
 
@@ -64,7 +64,7 @@ async def test_one_address_with_too_many_connections_loses_the_one_that_is_silen
     console: Path,
 ) -> None:
     proxy, port = await open_proxy(console, os.geteuid())
-    silent, busy, *others = [await browser(port) for _ in range(MAX_PER_ADDRESS)]
+    silent, busy, *others = [await browser(port) for _ in range(MAX_CONNECTIONS_PER_ADDRESS)]
     for connection in (silent, *others, busy):
         assert await answers(connection)
     further = await browser(port)
@@ -103,7 +103,7 @@ async def test_first_browser_starts_the_console_and_waits_for_it(tmp_path: Path)
 
 
 async def test_proxy_knows_if_the_console_did_not_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("quorate.api.listeners.console_proxy.START_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("quorate.api.listeners.console_proxy.CONSOLE_START_TIMEOUT_S", 0.0)
     proxy, port = await open_proxy(tmp_path / "console.sock", os.geteuid())
     first = await browser(port)
     assert (await answers(first), proxy.start_has_failed) == (False, True)

@@ -15,7 +15,7 @@ from servers.rest_server import rest_server
 from quorate.adapters.etcd import peers
 from quorate.api.app import NODE_QUERY_TIMEOUT_S
 from quorate.api.forwarding import CONNECT_TIMEOUT_S, MAX_RESPONSE_BYTES, CertificateFiles, Forwarder
-from quorate.api.listeners.identity import TlsPaths, server_context
+from quorate.api.listeners.identity import TlsPaths, server_tls_context
 from quorate.certificates import parse_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.timings import PROFILES
@@ -51,9 +51,9 @@ async def node2(
         writer.close()
 
     addresses = list(node_spec(2).addresses.values())
-    server = await asyncio.start_server(serve, addresses[0], 0, ssl=server_context(tls))
+    server = await asyncio.start_server(serve, addresses[0], 0, ssl=server_tls_context(tls))
     port = server.sockets[0].getsockname()[1]
-    other = await asyncio.start_server(serve, addresses[1], port, ssl=server_context(tls))
+    other = await asyncio.start_server(serve, addresses[1], port, ssl=server_tls_context(tls))
     key = parse_certificate(ssl.PEM_cert_to_DER_cert((FilePaths(directory).pki / key_names.NODE).read_text())).key_hash
     async with server, other:
         yield replace(node_spec(2), api_port=port, public_key=key), (tls.certificate, tls.key), asked

@@ -28,7 +28,7 @@ from starlette.routing import Route as ServedRoute
 
 from quorate.api import caller_limits, forwarding, routes
 from quorate.api.app import build_app
-from quorate.api.call import CHANGE_PARAMETERS, ONE_CHANGE
+from quorate.api.call import CHANGE_PARAMETERS, SINGLE_CHANGE_HANDLERS
 from quorate.api.inputs import MAX_BODY_VALUES
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
 from quorate.control.events.event import ClusterEvent
@@ -64,7 +64,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
 def steps_s(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[float]]:
     """The CPU time of each step of the event loop, and of each thread, that requests have caused."""
     found = list[float]()
-    monkeypatch.setattr(caller_limits._Share, "charge", lambda _, used_s: found.append(used_s))
+    monkeypatch.setattr(caller_limits._CallerUsage, "charge", lambda _, used_s: found.append(used_s))
     gc.freeze()  # a collection must not look at the objects of other tests
     yield found
     gc.unfreeze()
@@ -135,7 +135,7 @@ def requests(route: Route, size: int, shape: int) -> Iterator[tuple[str, str, di
             yield route.method, path, {parameter: next(short)}, body
     for one in (dict.fromkeys(map(str, range(size // 12)), 0), *hostile(kind, long, size)):
         yield route.method, path, {}, one
-    if route.handler in ONE_CHANGE:
+    if route.handler in SINGLE_CHANGE_HANDLERS:
         for paths in ([route.path.format(name=name) for name in MISSPELT], [path] * 100):
             changes = [{"method": route.method, "path": one, "body": body} for one in paths]
             yield "POST", "/v1/changes", {}, {"changes": changes}
@@ -174,7 +174,7 @@ async def send_cheaply(http: httpx2.AsyncClient, steps_s: list[float], method: s
 
 async def test_headers_and_routes_outside_the_table_cost_little(tmp_path: Path, steps_s: list[float]) -> None:
     paths = (routes.EVENTS_PATH, routes.METRICS_PATH, routes.OPENAPI_PATH)
-    forwarded = (forwarding.ON_BEHALF_OF, forwarding.WITH_ROLE, forwarding.WITH_CREDENTIAL)
+    forwarded = (forwarding.ON_BEHALF_OF_HEADER, forwarding.ROLE_HEADER, forwarding.CREDENTIAL_HEADER)
     async with rest_server(tmp_path) as rest, rest.remote("viewer") as http:
         served = build_app(rest.world, forwarding.Forwarder(None, rest.world.paths)).routes
         others = {one.path for one in served if isinstance(one, ServedRoute)} - {route.path for route in ROUTES}

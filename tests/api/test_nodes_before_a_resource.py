@@ -91,7 +91,7 @@ def test_silent_node_is_named_and_the_resource_is_created(lacking: TwoNodes, mon
         await asyncio.Event().wait()
 
     monkeypatch.setattr(lacking.worlds[1], "check_node", be_silent)
-    monkeypatch.setattr("quorate.api.handlers.preflight_handlers.OTHERS_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("quorate.api.handlers.preflight_handlers.REMAINING_RESPONSES_TIMEOUT_S", 0.1)
     assert ask().silent == ("node2",)
     assert "node2 [nodes_not_checked]" in create(lacking, TYPE, *PROGRAM)
     assert "shop" in lacking.line.run("resource", "list")

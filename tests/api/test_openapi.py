@@ -28,9 +28,9 @@ from starlette.types import Receive, Scope, Send
 
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
-from quorate.api.inputs import read_body
-from quorate.api.openapi.document import openapi
-from quorate.api.openapi.texts import EXAMPLES
+from quorate.api.inputs import parse_body
+from quorate.api.openapi.document import build_openapi_document
+from quorate.api.openapi.texts import REQUEST_EXAMPLES
 from quorate.api.routes import EVENTS_PATH, ROUTES
 from quorate.control.execution.access import Caller, Role
 from quorate.model.base import Value, encode
@@ -76,7 +76,7 @@ CHECKS: Final[list[CheckFunction]] = [
 @functools.cache
 def document() -> dict[str, Any]:
     """Return the document as a client gets it."""
-    found: dict[str, Any] = json.loads(json.dumps(openapi("test")))
+    found: dict[str, Any] = json.loads(json.dumps(build_openapi_document("test")))
     return found
 
 
@@ -217,7 +217,7 @@ def test_every_operation_has_a_unique_name_a_tag_and_a_summary() -> None:
     assert all(one["summary"] for one in found)
 
 
-@pytest.mark.parametrize("kind", EXAMPLES, ids=lambda kind: kind.__name__)
+@pytest.mark.parametrize("kind", REQUEST_EXAMPLES, ids=lambda kind: kind.__name__)
 def test_examples_are_inputs_that_the_api_accepts(kind: type[Value]) -> None:
     (example,) = document()["components"]["schemas"][kind.__name__]["examples"]
-    assert read_body(encode(example), kind) == EXAMPLES[kind]
+    assert parse_body(encode(example), kind) == REQUEST_EXAMPLES[kind]

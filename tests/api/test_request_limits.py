@@ -18,7 +18,7 @@ from uvicorn.server import ServerState
 
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
-from quorate.api.listeners.identity import CallerProtocol
+from quorate.api.listeners.identity import AuthenticatingProtocol
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES
 from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
@@ -97,7 +97,7 @@ async def test_every_route_counts_the_bytes_of_a_body_whatever_its_headers_say(t
 async def test_every_route_ends_a_request_that_drips(
     targets: list[Target], headers: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for protocol in (CallerProtocol, BrowserProtocol):
+    for protocol in (AuthenticatingProtocol, BrowserProtocol):
         monkeypatch.setattr(protocol, "request_limit_s", 0.3)
 
     async def drip(target: Target) -> None:
@@ -117,6 +117,6 @@ async def test_every_route_ends_a_request_that_drips(
 async def test_answer_may_take_longer_than_the_limit_for_its_request(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(CallerProtocol, "request_limit_s", 0.3)
+    monkeypatch.setattr(AuthenticatingProtocol, "request_limit_s", 0.3)
     async with rest_server(tmp_path) as rest, rest.local() as http:
         assert (await http.get("/v1/events", params={"idle_s": "0.6"})).status_code == 200

@@ -410,7 +410,7 @@ async def test_text_that_does_not_exist_or_is_too_long_is_refused(rest: Rest, mo
         ):
             answer = await client.get(path, headers={"accept": accepted})
             assert (answer.status_code, codes(answer)) == (406, {code})
-        monkeypatch.setattr(text_views, "MAX_CHARACTERS", 10)
+        monkeypatch.setattr(text_views, "MAX_TEXT_RESPONSE_CHARS", 10)
         answer = await client.get("/v1/nodes", headers={"accept": "text/plain"})
         assert (answer.status_code, codes(answer)) == (406, {"text_too_long"})
 

@@ -11,7 +11,7 @@ from fakes.store_memory import Call, Fault
 from servers.rest_server import ME, Rest, codes, rest_server
 from starlette.routing import Route
 
-from quorate.api.app import MAX_LOGGED_CHARACTERS, MAX_SIMULTANEOUS_JOINS, build_app
+from quorate.api.app import MAX_REJECTION_LOG_CHARS, MAX_SIMULTANEOUS_JOINS, build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import (
     EVENTS_PATH,
@@ -139,7 +139,7 @@ async def test_request_with_very_many_or_long_names_gets_a_short_answer_and_log_
     assert "3990 more" in answers[0].text
     lines = [record.getMessage() for record in caplog.records if record.name == "quorate.api"]
     assert len(lines) == 5
-    assert max(map(len, lines)) <= MAX_LOGGED_CHARACTERS
+    assert max(map(len, lines)) <= MAX_REJECTION_LOG_CHARS
 
 
 @pytest.mark.parametrize(
@@ -162,7 +162,7 @@ async def test_every_route_refuses_a_browser_that_shows_a_page_of_another_site(
 async def test_token_is_refused_while_keys_are_replaced_and_issued_afterwards(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.handlers.joining_handlers.KEYS_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("quorate.api.handlers.joining_handlers.KEY_ROTATION_TIMEOUT_S", 0.01)
     await rest.world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="send", node_in_turn=1)))
     async with rest.local() as http:
         refused = await http.post("/v1/tokens", json={})

@@ -20,8 +20,8 @@ from quorate.api.listeners.console_proxy import ConsoleProxy
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unauthenticated import (
-    ACCEPT_ROUNDS,
-    MAX_UNAUTHENTICATED,
+    ACCEPT_LOOP_ITERATIONS,
+    MAX_UNAUTHENTICATED_CONNECTIONS,
     MAX_UNAUTHENTICATED_PER_SOURCE,
     UnauthenticatedConnections,
 )
@@ -65,13 +65,13 @@ async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatc
 
 def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() -> None:
     strangers = UnauthenticatedConnections(lambda: {"10.0.0.1"})
-    pairs = [socket.socketpair() for _ in range(MAX_UNAUTHENTICATED + 1)]
+    pairs = [socket.socketpair() for _ in range(MAX_UNAUTHENTICATED_CONNECTIONS + 1)]
     for number, (connection, _) in enumerate(pairs):
         strangers.track(connection, "10.0.0.1" if number == 0 else f"10.0.1.{number}")
     for _, other in pairs:
         other.setblocking(False)
     assert pairs[1][1].recv(1) == b"", "the oldest that is no node"
-    for number in (0, 2, MAX_UNAUTHENTICATED):
+    for number in (0, 2, MAX_UNAUTHENTICATED_CONNECTIONS):
         with pytest.raises(BlockingIOError):
             pairs[number][1].recv(1)
     for pair in pairs:
@@ -178,7 +178,7 @@ async def test_connection_that_arrives_while_the_server_stops_is_closed(rest: Re
 
 async def test_connection_without_a_handshake_is_closed_when_the_server_has_stopped(rest: Rest) -> None:
     with socket.create_connection(("127.0.0.1", rest.server.ports[0])) as client:
-        for _ in range(ACCEPT_ROUNDS):
+        for _ in range(ACCEPT_LOOP_ITERATIONS):
             await asyncio.sleep(0)
         await rest.server.stop()
         client.setblocking(False)
@@ -214,7 +214,7 @@ async def test_address_that_cannot_be_served_is_reported_and_the_others_are_serv
 async def test_port_in_use_is_served_after_the_other_program_has_ended(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.listeners.server.LISTEN_RETRY_S", 0.01)
+    monkeypatch.setattr("quorate.api.listeners.server.LISTEN_RETRY_INTERVAL_S", 0.01)
     server, taken = ApiServer(), socket.create_server(("127.0.0.1", 0))
     port = taken.getsockname()[1]
     problems = await server.start(rest.world, None, [("127.0.0.1", port)], TlsPaths.in_directory(rest.pki))

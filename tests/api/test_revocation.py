@@ -15,7 +15,7 @@ from servers.rest_server import Rest, codes, rest_server
 from quorate.adapters import pki
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.api.routes import SIGN_IN_PATH
-from quorate.api.sign_in import MAX_LINKS
+from quorate.api.sign_in import MAX_SIGN_IN_LINKS_PER_MINUTE
 from quorate.control.cluster.users import revoke_user
 from quorate.control.execution.caller_context import context_for
 from quorate.control.execution.executor import execute, new_change_context
@@ -171,8 +171,8 @@ async def test_password_with_a_lower_role_than_a_certificate_gets_a_warning(rest
 
 async def test_viewer_makes_only_so_many_links_in_a_minute(rest: Rest) -> None:
     async with rest.remote("viewer") as ann, rest.local() as root:
-        found = [(await ann.post("/v1/sign-in-link")).status_code for _ in range(MAX_LINKS + 1)]
-        assert found == [200] * MAX_LINKS + [429]
+        found = [(await ann.post("/v1/sign-in-link")).status_code for _ in range(MAX_SIGN_IN_LINKS_PER_MINUTE + 1)]
+        assert found == [200] * MAX_SIGN_IN_LINKS_PER_MINUTE + [429]
         assert (await root.post("/v1/sign-in-link")).is_success
 
 

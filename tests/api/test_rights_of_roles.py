@@ -14,7 +14,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource
 from servers.rest_server import Rest, codes, rest_server
 
-from quorate.api.forwarding import ON_BEHALF_OF, WITH_ROLE
+from quorate.api.forwarding import ON_BEHALF_OF_HEADER, ROLE_HEADER
 from quorate.api.routes import EVENTS_PATH, METRICS_PATH, ROUTES, Route
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.caller_context import context_for
@@ -206,18 +206,18 @@ def _as_node(rest: Rest, headers: Mapping[str, str]) -> httpx2.AsyncClient:
 @pytest.mark.slow
 async def test_forwarded_request_has_only_the_role_of_its_caller_and_never_gets_the_keys(rest: Rest) -> None:
     for role in (Role.VIEWER, Role.OPERATOR, Role.ADMINISTRATOR):
-        async with _as_node(rest, {ON_BEHALF_OF: "ann", WITH_ROLE: role.name.lower()}) as http:
+        async with _as_node(rest, {ON_BEHALF_OF_HEADER: "ann", ROLE_HEADER: role.name.lower()}) as http:
             for route in ROUTES:
                 answer = await http.request(route.method, route.path.format(name=1), content=b"{}")
                 may = route.runs_on_named_node and route.role <= role
                 assert (answer.status_code != 403) == may, (role, route.path, answer.text)
             for path in (EVENTS_PATH, METRICS_PATH):
                 assert codes(await http.get(path)) == {"not_forwardable"}
-    async with _as_node(rest, {ON_BEHALF_OF: "ann"}) as without_role:
+    async with _as_node(rest, {ON_BEHALF_OF_HEADER: "ann"}) as without_role:
         for path in ("/v1/nodes/1/facts", "/v1/keys"):
             assert (await without_role.get(path)).status_code == 403
     async with rest.remote("viewer") as http:
-        claimed = {ON_BEHALF_OF: "root", WITH_ROLE: "administrator"}
+        claimed = {ON_BEHALF_OF_HEADER: "root", ROLE_HEADER: "administrator"}
         assert codes(await http.get("/v1/nodes/1/machine", headers=claimed)) == {"not_allowed"}, "only nodes forward"
 
 

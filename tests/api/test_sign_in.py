@@ -19,7 +19,7 @@ from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.api.routes import SIGN_IN_PATH
-from quorate.api.sign_in import FAILURE_TTL_S, FREE_ATTEMPTS, MAX_DELAY_S, SignInBackoff
+from quorate.api.sign_in import ATTEMPTS_BEFORE_BACKOFF, FAILED_ATTEMPT_TTL_S, MAX_SIGN_IN_BACKOFF_S, SignInBackoff
 from quorate.control.backup.backup import take_backup
 from quorate.control.cluster import sessions
 from quorate.control.cluster.sessions import MAX_SESSIONS
@@ -131,8 +131,11 @@ async def test_new_password_ends_the_sessions_of_the_person(console: Console) ->
 
 async def test_wrong_passwords_delay_their_address_and_nobody_else(console: Console) -> None:
     await console.set_password("ann")
-    found = [codes(await console.sign_in(name=name, password="wrong")) for name in ("ann", "nobody") * FREE_ATTEMPTS]
-    assert found[: FREE_ATTEMPTS + 1] == [{"sign_in_refused"}] * (FREE_ATTEMPTS + 1)
+    found = [
+        codes(await console.sign_in(name=name, password="wrong"))
+        for name in ("ann", "nobody") * ATTEMPTS_BEFORE_BACKOFF
+    ]
+    assert found[: ATTEMPTS_BEFORE_BACKOFF + 1] == [{"sign_in_refused"}] * (ATTEMPTS_BEFORE_BACKOFF + 1)
     assert codes(await console.sign_in(name="ann", password=PASSWORD)) == {"sign_in_delayed"}
     assert await console.session(name="ann", password=PASSWORD, source="192.0.2.2")
 
@@ -272,7 +275,7 @@ async def test_session_from_a_link_ends_with_its_certificate_or_its_node(console
 async def test_right_password_of_one_person_does_not_allow_more_guesses_for_another(console: Console) -> None:
     await console.set_password("ann")
     await console.set_password("vera", "viewer")
-    for _ in range(FREE_ATTEMPTS):
+    for _ in range(ATTEMPTS_BEFORE_BACKOFF):
         assert codes(await console.sign_in(name="ann", password="wrong")) == {"sign_in_refused"}
     await console.session(name="vera", password=PASSWORD)
     assert codes(await console.sign_in(name="ann", password="wrong")) == {"sign_in_refused"}
@@ -284,10 +287,10 @@ def test_delay_has_a_limit_and_ends_with_the_right_password_or_after_an_hour() -
     for _ in range(2000):
         wrong.add("here", "ann", 0.0)
         wrong.add("there", "ann", 0.0)
-    assert wrong.wait_s("here", 1.0) == MAX_DELAY_S - 1
+    assert wrong.wait_s("here", 1.0) == MAX_SIGN_IN_BACKOFF_S - 1
     wrong.reset("here", "ann")
-    wrong.add("there", "ann", FAILURE_TTL_S)
-    assert wrong.wait_s("here", 1.0) == wrong.wait_s("there", FAILURE_TTL_S) == 0
+    wrong.add("there", "ann", FAILED_ATTEMPT_TTL_S)
+    assert wrong.wait_s("here", 1.0) == wrong.wait_s("there", FAILED_ATTEMPT_TTL_S) == 0
 
 
 async def test_wrong_password_is_logged_with_address_and_name(

@@ -30,7 +30,7 @@ from quorate.adapters.quorum_storage.witness_credentials import read_credentials
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.handlers.configuration_input import read_configuration
-from quorate.api.text_views import accepted_width
+from quorate.api.text_views import requested_text_width
 from quorate.cli.secret_files import read_secret
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.backup.secrets import restore_secrets
@@ -224,7 +224,7 @@ PARSERS: Final = {
     ),
     "id of the last event": Parser(resume_events, (b"run-2", b"other-7"), effort=5),
     "accepted form of an answer": Parser(
-        lambda data: accepted_width(data.decode("latin-1")), (b"text/plain; width=80",), (Refused,)
+        lambda data: requested_text_width(data.decode("latin-1")), (b"text/plain; width=80",), (Refused,)
     ),
     "PID file": Parser(
         lambda data: find_stray("/run/a.pid", data[:PID_FILE_BYTES], ["a", "b"], "/", "root"),

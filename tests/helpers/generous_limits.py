@@ -14,7 +14,7 @@ GENEROUS_S: Final = 120.0
 LIMITS: Final = (
     "api.app.NODE_QUERY_TIMEOUT_S",
     "api.handlers.preflight_handlers.FIRST_RESPONSE_TIMEOUT_S",
-    "api.handlers.preflight_handlers.OTHERS_TIMEOUT_S",
+    "api.handlers.preflight_handlers.REMAINING_RESPONSES_TIMEOUT_S",
     "api.listeners.identity.UNAUTHENTICATED_TIMEOUT_S",
     "api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S",
     "cli.node_checks.NODES_TIMEOUT_S",

@@ -30,7 +30,7 @@ from quorate.adapters.etcd import messages, peers, protobuf, wal
 from quorate.adapters.kernel import arp, ndp
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.scsi import commands as scsi
-from quorate.api.inputs import read_body
+from quorate.api.inputs import parse_body
 from quorate.control.backup.restore_checks import object_problems
 from quorate.control.backup.restore_selection import read_contents
 from quorate.control.execution.names import unknown_name
@@ -225,9 +225,9 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (CorruptData,),
     ),
     "request body": Parser(
-        lambda data: read_body(data, RestoreRequest), (b'{"archive":"YQ==","force":true}',), (Refused,), 1 << 20
+        lambda data: parse_body(data, RestoreRequest), (b'{"archive":"YQ==","force":true}',), (Refused,), 1 << 20
     ),
-    "request to join": Parser(lambda data: read_body(data, EnrolmentRequest), (encode(JOINING),), (Refused,), 1 << 20),
+    "request to join": Parser(lambda data: parse_body(data, EnrolmentRequest), (encode(JOINING),), (Refused,), 1 << 20),
     "certificate request": Parser(pki.csr_key_hash, (REQUEST,), (pki.InvalidCsr,)),
     "content of a certificate request": Parser(
         lambda data: pki.csr_key_hash(

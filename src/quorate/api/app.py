@@ -17,11 +17,17 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from quorate.api.call import ONE_CHANGE, Call, NoInput, QueryNode
-from quorate.api.caller_limits import CallerLimits, CancelOnDisconnect
+from quorate.api.call import SINGLE_CHANGE_HANDLERS, ApiCall, NodeQuerier, NoInput
+from quorate.api.caller_limits import CallerLimiter, CancelOnDisconnect
 from quorate.api.forwarding import Forwarder, forwarded_caller
-from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds, truncate_problems
-from quorate.api.metrics import CONTENT_TYPE, render_metrics
+from quorate.api.inputs import (
+    parse_body,
+    parse_flag_parameter,
+    parse_limit_parameter,
+    parse_seconds_parameter,
+    truncate_problems,
+)
+from quorate.api.metrics import METRICS_CONTENT_TYPE, render_metrics
 from quorate.api.query_parameters import check_query
 from quorate.api.routes import (
     COMPARE_PATH,
@@ -40,8 +46,8 @@ from quorate.api.routes import (
 from quorate.api.same_origin import require_same_origin
 from quorate.api.sign_in import SessionManager
 from quorate.api.stream import change_stream, event_stream
-from quorate.api.text_views import accepted_width, check_length, render_text
-from quorate.api.worker_jobs import RawRequest, openapi_description, preview_response, respond
+from quorate.api.text_views import check_text_list_size, render_text, requested_text_width
+from quorate.api.worker_jobs import RawRequest, encode_openapi_document, handle_read_request, preview_response
 from quorate.control.events.stream import EventContext
 from quorate.control.execution.access import UNKNOWN_CALLER, Caller, Role, require_role
 from quorate.control.execution.caller_context import context_for
@@ -75,18 +81,18 @@ log = logging.getLogger("quorate.api")
 NODE_QUERY_TIMEOUT_S: Final = 2.0
 """Timeout in seconds for querying another node while handling a request."""
 
-IF_PREVIEW_TIMEOUT_S: Final = 15.0
+PREVIEW_CHECK_TIMEOUT_S: Final = 15.0
 """Timeout for recomputing the preview for `if_preview`. Clients give up after 20 s and expect no change."""
 
 MAX_SIMULTANEOUS_JOINS: Final = 4
-REFUSED_JOIN_PAUSE_S: Final = 0.1
+REJECTED_JOIN_DELAY_S: Final = 0.1
 """Delay after a rejected join, in seconds. With MAX_SIMULTANEOUS_JOINS, it limits lookups of invalid tokens to 40
 per second. A valid token is not delayed."""
 
 MAX_URL_BYTES: Final = 16 << 10
 """Maximum size of path plus query. The longest reason takes 12,000 bytes when percent-encoded."""
 
-MAX_LOGGED_CHARACTERS: Final = 400
+MAX_REJECTION_LOG_CHARS: Final = 400
 
 _NO_STORE: Final = {"cache-control": "no-store"}
 
@@ -95,10 +101,10 @@ Endpoint = Callable[[Request], Coroutine[Any, Any, Response]]
 
 def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
     """Return the REST application of one node."""
-    join_slots, sign_ins, limits = asyncio.Semaphore(MAX_SIMULTANEOUS_JOINS), SessionManager(context), CallerLimits()
+    join_slots, sign_ins, limits = asyncio.Semaphore(MAX_SIMULTANEOUS_JOINS), SessionManager(context), CallerLimiter()
 
     def starlette_route(method: str, path: str, endpoint: Endpoint, role: Role = Role.VIEWER) -> StarletteRoute:
-        return StarletteRoute(path, _Guarded(path, role, endpoint, sign_ins, limits), methods=[method])
+        return StarletteRoute(path, _EndpointWrapper(path, role, endpoint, sign_ins, limits), methods=[method])
 
     routes = [
         starlette_route(
@@ -116,7 +122,7 @@ def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
     return app
 
 
-def caller_of(request: Request) -> Caller:
+def authenticated_caller(request: Request) -> Caller:
     """Return the caller that the server authenticated when the connection was opened."""
     caller = request.scope.get("state", {}).get("caller", UNKNOWN_CALLER)
     return caller if isinstance(caller, Caller) else UNKNOWN_CALLER
@@ -126,10 +132,10 @@ def _make_endpoint(
     context: EventContext, forwarder: Forwarder, route: Route, join_slots: asyncio.Semaphore
 ) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        caller = caller_of(request)
+        caller = authenticated_caller(request)
         # Any node can serve a preview, because it changes nothing. Previews are never forwarded, so that no other node
         # executes one by mistake.
-        is_preview = "preview" in route.query and read_flag(request.query_params.get("preview"), "preview")
+        is_preview = "preview" in route.query and parse_flag_parameter(request.query_params.get("preview"), "preview")
         require_role(caller, route.preview_role if is_preview else route.role)
         departure: CancelOnDisconnect = request.state.departure
         if is_preview or route.role is Role.VIEWER:
@@ -148,7 +154,7 @@ def _make_endpoint(
         if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
             if checks_preview:  # the target node does not know which preview the caller saw
                 await _check_preview(
-                    route, Call(limited, caller, request.path_params, {}, NoInput(), query_node), request
+                    route, ApiCall(limited, caller, request.path_params, {}, NoInput(), query_node), request
                 )
                 checks_preview = False
             forwarded = await _forward_to_node(context, forwarder, request, route, data, caller)
@@ -157,23 +163,23 @@ def _make_endpoint(
         # Decode and encode large bodies in a thread. The event loop must not block: a stalled daemon is killed.
         large = route.max_body_bytes > MAX_BODY_BYTES
         if large:
-            body = await in_thread(read_body, data, route.input_type, is_large=True)
+            body = await in_thread(parse_body, data, route.input_type, is_large=True)
         else:
-            body = read_body(data, route.input_type)
-        call = Call(limited, caller, request.path_params, request.query_params, body, query_node)
-        if route.handler in ONE_CHANGE:
+            body = parse_body(data, route.input_type)
+        call = ApiCall(limited, caller, request.path_params, request.query_params, body, query_node)
+        if route.handler in SINGLE_CHANGE_HANDLERS:
             call = replace(call, on_committed=departure.allow)  # the rest of the request only waits
 
-        async def handler(call: Call[Any]) -> Value:
+        async def handler(call: ApiCall[Any]) -> Value:
             if checks_preview and call.committed is None:  # a committed change is not checked again
                 await _check_preview(route, call, request)
             return await route.handler(call)
 
         try:
             async with _limit_joins(request, route, join_slots):
-                one_change = route.handler in ONE_CHANGE and not checks_preview
+                one_change = route.handler in SINGLE_CHANGE_HANDLERS and not checks_preview
                 result = await with_types_loaded(
-                    limited.types, lambda: call.run_once(handler, makes_one_change=one_change)
+                    limited.types, lambda: call.run_idempotently(handler, makes_one_change=one_change)
                 )
         except PreviewOnly as previewed:
             result = await _compute_preview(call, route, previewed)
@@ -191,20 +197,20 @@ def _make_endpoint(
 
 def _text_width(context: EventContext, route: Route, request: Request) -> int | None:
     """Return the text width in the Accept header, or None for JSON. May raise Refused."""
-    text_width = None if route.changes else accepted_width(request.headers.get("accept", ""))
+    text_width = None if route.changes else requested_text_width(request.headers.get("accept", ""))
     if text_width is not None:
         if route.runs_on_named_node:  # the request may be forwarded, and the other node responds with JSON
             raise Refused([error("view_without_text", where="accept")])
-        check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
+        check_text_list_size(route.path, context.view, parse_limit_parameter(request.query_params.get("limit")))
     return text_width
 
 
 async def _respond_in_worker(
     context: EventContext, route: Route, request: Request, data: bytes, text_width: int | None
 ) -> Response:
-    caller = caller_of(request)
+    caller = authenticated_caller(request)
     raw = RawRequest(ROUTES.index(route), caller, request.path_params, dict(request.query_params), data, text_width)
-    content = await _worker_for(route, caller, context).run(respond, worker_context(context), raw)
+    content = await _worker_for(route, caller, context).run(handle_read_request, worker_context(context), raw)
     context.note("trace", "request", method=request.method, path=request.scope["path"], author=caller.name)
     response = _json_response(content, 200) if text_width is None else PlainTextResponse(content, headers=_NO_STORE)
     return _mark_stale(context, response)
@@ -241,33 +247,33 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
         try:
             yield
         except Refused:
-            await asyncio.sleep(REFUSED_JOIN_PAUSE_S)
+            await asyncio.sleep(REJECTED_JOIN_DELAY_S)
             raise
 
 
-async def _check_preview(route: Route, call: Call[Any], request: Request) -> None:
+async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> None:
     """Raise Refused if the change's effects now differ from the dry run whose digest is in `if_preview`."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except PreviewOnly as previewed:
         try:
-            async with asyncio.timeout(IF_PREVIEW_TIMEOUT_S):
+            async with asyncio.timeout(PREVIEW_CHECK_TIMEOUT_S):
                 now = (await _compute_preview(call, route, previewed)).preview
         except TimeoutError:
-            raise Refused([error("preview_late", where="if_preview", seconds=f"{IF_PREVIEW_TIMEOUT_S:g}")]) from None
+            raise Refused([error("preview_late", where="if_preview", seconds=f"{PREVIEW_CHECK_TIMEOUT_S:g}")]) from None
         if now is not None and now.digest == request.query_params["if_preview"]:
             return
     raise Refused([error("preview_outdated", where="if_preview")])
 
 
-async def _compute_preview(call: Call[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
+async def _compute_preview(call: ApiCall[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
     current, index = copy_context(call.context), ROUTES.index(route)
     return await call.worker.run(
         preview_response, current, index, seen.result, seen.changed_view, has_changes=seen.has_changes
     )
 
 
-def _node_querier(forwarder: Forwarder, caller: Caller) -> QueryNode:
+def _node_querier(forwarder: Forwarder, caller: Caller) -> NodeQuerier:
     """Return the function that queries other nodes. Its short timeout bounds the delay from a lost node."""
 
     async def query_node(
@@ -292,7 +298,7 @@ async def _forward_to_node(
     node = require(find_node, context.view, request.path_params["name"])
     if node.node == context.node:
         return None
-    wait_s = read_seconds(request.query_params.get("wait_s"), "wait_s")
+    wait_s = parse_seconds_parameter(request.query_params.get("wait_s"), "wait_s")
     reason = request.query_params.get("reason", "")
     # Keep caller-supplied text out of the path, so that the caller cannot choose the route on the other node.
     target = route.path.format(name=node.node) + (f"?reason={quote(reason)}" if reason else "")
@@ -323,12 +329,12 @@ async def _forward_to_node(
 def _events_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         check_query(request.query_params, EVENT_PARAMETERS)
-        if read_flag(request.query_params.get("changes"), "changes"):
+        if parse_flag_parameter(request.query_params.get("changes"), "changes"):
             stream = change_stream(context.events)
         else:
             after = request.headers.get("last-event-id") or request.query_params.get("after")
             kinds = frozenset(filter(None, request.query_params.get("kinds", "").split(",")))
-            idle_s = read_seconds(request.query_params.get("idle_s"), "idle_s")
+            idle_s = parse_seconds_parameter(request.query_params.get("idle_s"), "idle_s")
             stream = event_stream(context.events, after, kinds, idle_s)
         return StreamingResponse(request.state.share.paced(stream), media_type="text/event-stream", headers=_NO_STORE)
 
@@ -338,14 +344,14 @@ def _events_endpoint(context: EventContext) -> Endpoint:
 def _metrics_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         check_query(request.query_params, ())
-        return Response(await render_metrics(context), headers={"content-type": CONTENT_TYPE, **_NO_STORE})
+        return Response(await render_metrics(context), headers={"content-type": METRICS_CONTENT_TYPE, **_NO_STORE})
 
     return endpoint
 
 
 def _openapi_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        return _json_response(await worker_of(caller_of(request), context).run(openapi_description), 200)
+        return _json_response(await worker_of(authenticated_caller(request), context).run(encode_openapi_document), 200)
 
     return endpoint
 
@@ -360,9 +366,9 @@ async def _receive_body(request: Request, max_bytes: int) -> bytes:
 def _sign_in_endpoint(sign_ins: SessionManager) -> Endpoint:
 
     async def endpoint(request: Request) -> Response:
-        if not caller_of(request).is_console:
+        if not authenticated_caller(request).is_console:
             raise Refused([error("only_for_console", where="session")])
-        body = read_body(await _receive_body(request, MAX_UNPRIVILEGED_BODY_BYTES), SignInRequest)
+        body = parse_body(await _receive_body(request, MAX_UNPRIVILEGED_BODY_BYTES), SignInRequest)
         return _json_response(encode_all_fields(await sign_ins.sign_in(body)), 200)
 
     return endpoint
@@ -376,7 +382,7 @@ def _sign_out_endpoint(sign_ins: SessionManager) -> Endpoint:
     return endpoint
 
 
-class _Guarded:
+class _EndpointWrapper:
     """An ASGI wrapper that applies the caller's rate limits and turns exceptions into error responses.
 
     `pattern` is the route's path. A console request is attributed to the user of its session. A forwarded request is
@@ -384,7 +390,7 @@ class _Guarded:
     """
 
     def __init__(
-        self, pattern: str, lowest_role: Role, endpoint: Endpoint, sign_ins: SessionManager, limits: CallerLimits
+        self, pattern: str, lowest_role: Role, endpoint: Endpoint, sign_ins: SessionManager, limits: CallerLimiter
     ) -> None:
         self._pattern, self._endpoint, self._sign_ins, self._limits = pattern, endpoint, sign_ins, limits
         self._lowest_role = lowest_role
@@ -395,7 +401,7 @@ class _Guarded:
             await response(scope, receive, send)
 
     async def _checked(self, request: Request) -> Response:
-        require_role(caller_of(request), self._lowest_role)
+        require_role(authenticated_caller(request), self._lowest_role)
         if len(request.scope["path"]) + len(request.scope["query_string"]) > MAX_URL_BYTES:
             raise Refused([error("url_too_long", most=MAX_URL_BYTES)])
         return await self._endpoint(request)
@@ -404,15 +410,15 @@ class _Guarded:
         pattern, sign_ins = self._pattern, self._sign_ins
         try:
             require_same_origin(request)
-            if caller_of(request).is_console and (user := sign_ins.caller(request)) is not None:
+            if authenticated_caller(request).is_console and (user := sign_ins.caller(request)) is not None:
                 request.scope["state"]["caller"] = user
-            elif (forwarded := forwarded_caller(caller_of(request), request.headers)) is not None:
+            elif (forwarded := forwarded_caller(authenticated_caller(request), request.headers)) is not None:
                 request.scope["state"]["caller"] = forwarded
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
-            share = request.state.share = until_sent.enter_context(self._limits.admit(caller_of(request)))
+            share = request.state.share = until_sent.enter_context(self._limits.admit(authenticated_caller(request)))
             if pattern == SIGN_IN_LINK_PATH:
-                sign_ins.count_link(caller_of(request))
+                sign_ins.count_link(authenticated_caller(request))
             request.state.departure = departure = CancelOnDisconnect(
                 request.scope["state"].get("closed") or asyncio.Event()
             )
@@ -444,10 +450,10 @@ _FORWARDED_PATHS: Final = {route.path for route in ROUTES if route.runs_on_named
 
 def _log_refusal(request: Request, refused: Refused) -> None:
     """Log who sent an unauthorized request, because nothing else records it."""
-    who = caller_of(request).name or "a caller without a known certificate"
+    who = authenticated_caller(request).name or "a caller without a known certificate"
     where = request.client.host if request.client else "this machine"
     text = f"refused {request.method} {request.scope['path'][:200]} by {who} from {where}: {refused.problems[0].what}"
-    log.warning("%s", text[:MAX_LOGGED_CHARACTERS])
+    log.warning("%s", text[:MAX_REJECTION_LOG_CHARS])
 
 
 _INTERNAL_ERROR: Final = error("internal_fault")

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from quorate.api.failure_reasons import failure_reasons, pending_reasons
-from quorate.api.inputs import read_flag, read_limit, read_seconds
+from quorate.api.inputs import parse_flag_parameter, parse_limit_parameter, parse_seconds_parameter
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
@@ -34,13 +34,13 @@ from quorate.model.problems import Refused, error, quoted
 from quorate.ports.worker import Worker
 from quorate.schema.changes import ChangeResponse
 
-I = TypeVar("I", bound=Value)
+InputT = TypeVar("I", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 ConditionFactory = Callable[[ClusterView, ChangeResult], Condition]
 """Returns the condition that is met when a change has taken effect."""
 
 
-class QueryNode(Protocol):
+class NodeQuerier(Protocol):
     """Queries another node: GET if the body is empty, otherwise POST."""
 
     def __call__(self, node: NodeSpec, path: str, body: bytes, /, timeout_s: float = ...) -> Awaitable[bytes | None]:
@@ -52,13 +52,13 @@ class NoInput(Value, frozen=True, kw_only=True):
     """The input type of a route without a request body."""
 
 
-def always_met(view: ClusterView, done: ChangeResult) -> Condition:
+def until_committed(view: ClusterView, done: ChangeResult) -> Condition:
     """Return a wait condition that is already met, for changes that take effect when they are committed."""
     del view, done
     return lambda view: "done"  # noqa: ARG005
 
 
-def node_of(view: ClusterView, done: ChangeResult) -> int:
+def changed_node_number(view: ClusterView, done: ChangeResult) -> int:
     """Return the number of the node that a change concerns. Raises Refused if `done.id` is not a number."""
     number = parse_uint(done.id)
     if number is None:
@@ -66,15 +66,15 @@ def node_of(view: ClusterView, done: ChangeResult) -> int:
     return number
 
 
-class Call(LocalValue, Generic[I]):
+class ApiCall(LocalValue, Generic[InputT]):
     """One API request: its caller, its target object and its input."""
 
     context: Context
     caller: Caller
     path: Mapping[str, str]
     query: Mapping[str, str]
-    body: I
-    query_node: QueryNode
+    body: InputT
+    query_node: NodeQuerier
     """Queries another node for data that only that node has."""
     on_committed: Callable[[], None] | None = None
     """Called when `run_change` has committed the change and only waits for its effect."""
@@ -99,7 +99,7 @@ class Call(LocalValue, Generic[I]):
     @property
     def wait_s(self) -> float | None:
         """Return how many seconds to wait for the operation to finish, or None for no waiting."""
-        return read_seconds(self.query.get("wait_s"), "wait_s")
+        return parse_seconds_parameter(self.query.get("wait_s"), "wait_s")
 
     @property
     def is_preview(self) -> bool:
@@ -108,13 +108,13 @@ class Call(LocalValue, Generic[I]):
 
     def flag(self, name: str) -> bool:
         """Return the value of a boolean query parameter."""
-        return read_flag(self.query.get(name), name)
+        return parse_flag_parameter(self.query.get(name), name)
 
     @property
     def page(self) -> PageRequest:
         """Return the requested page of a long list."""
         query = self.query
-        return PageRequest(query.get("text", ""), query.get("after", ""), read_limit(query.get("limit")))
+        return PageRequest(query.get("text", ""), query.get("after", ""), parse_limit_parameter(query.get("limit")))
 
     def change_context(self) -> ChangeContext:
         """Return the metadata for committing this request's change: author, reason and idempotency key."""
@@ -125,8 +125,8 @@ class Call(LocalValue, Generic[I]):
         reason = self.query.get("reason", "")
         return new_change_context(self.context, self.author, reason, preview=self.is_preview, change_id=change_id)
 
-    async def run_once(
-        self, handler: Callable[[Call[I]], Awaitable[Value]], *, makes_one_change: bool = False
+    async def run_idempotently(
+        self, handler: Callable[[ApiCall[InputT]], Awaitable[Value]], *, makes_one_change: bool = False
     ) -> Value:
         """Run the handler, without repeating a change whose idempotency key (`change_id`) is already committed.
 
@@ -156,7 +156,7 @@ class Call(LocalValue, Generic[I]):
         return await handler(replace(self, committed=committed))
 
     async def _find_committed(
-        self, handler: Callable[[Call[I]], Awaitable[Value]], change_id: str
+        self, handler: Callable[[ApiCall[InputT]], Awaitable[Value]], change_id: str
     ) -> CommittedChange[ChangeResult] | None:
         """Return this request's change if it is already committed.
 
@@ -171,7 +171,7 @@ class Call(LocalValue, Generic[I]):
             raise
 
     async def run_change(
-        self, command: Command, until: ConditionFactory | None = always_met, *, steady: bool = False
+        self, command: Command, until: ConditionFactory | None = until_committed, *, steady: bool = False
     ) -> ChangeResponse:
         """Run a command and commit its transaction. If the request has `wait_s`, wait until it takes effect.
 
@@ -237,67 +237,67 @@ PAGE_PARAMETERS: Final = ("text", "after", "limit")
 """The query parameters for filtering and paginating a list of named objects."""
 
 
-ONE_CHANGE: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
-"""The handlers that make exactly one change, with `Call.run_change`. Such changes can be batched."""
-H = TypeVar("H", bound=Callable[[Any], Awaitable[Value]])
+SINGLE_CHANGE_HANDLERS: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
+"""The handlers that make exactly one change, with `ApiCall.run_change`. Such changes can be batched."""
+HandlerT = TypeVar("H", bound=Callable[[Any], Awaitable[Value]])
 
 
-def one_change(handler: H) -> H:
-    """Mark a handler that only commits one change with `Call.run_change`, so that it can be batched."""
-    ONE_CHANGE.add(handler)
+def single_change_handler(handler: HandlerT) -> HandlerT:
+    """Mark a handler that only commits one change with `ApiCall.run_change`, so that it can be batched."""
+    SINGLE_CHANGE_HANDLERS.add(handler)
     return handler
 
 
 def command_handler(
     command: Callable[..., Transaction[ChangeResult]],
-    until: ConditionFactory | None = always_met,
+    until: ConditionFactory | None = until_committed,
     *,
     steady: bool = False,
-) -> Callable[[Call[Any]], Awaitable[ChangeResponse]]:
+) -> Callable[[ApiCall[Any]], Awaitable[ChangeResponse]]:
     """Wrap a command, which builds a transaction on the cluster database, as an API handler.
 
     The command receives the cache, the name in the path, the input and the `ChangeContext`. The name and the input are
-    omitted if the route has none. Other query parameters become boolean keyword arguments. See `Call.run_change` for
+    omitted if the route has none. Other query parameters become boolean keyword arguments. See `ApiCall.run_change` for
     `until` and `steady`.
     """
 
     @functools.wraps(command)
-    async def handler(call: Call[Any]) -> ChangeResponse:
+    async def handler(call: ApiCall[Any]) -> ChangeResponse:
         given = (*call.path.values(), *(() if isinstance(call.body, NoInput) else (call.body,)))
         flags = {name: call.flag(name) for name in call.query if name not in CHANGE_PARAMETERS}
         return await call.run_change(
             lambda view, change_context: command(view, *given, change_context, **flags), until, steady=steady
         )
 
-    return one_change(handler)
+    return single_change_handler(handler)
 
 
-def query_handler(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
+def query_handler(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
     """Wrap a read-only query as an API handler. It receives the node's context and the URL's object name."""
 
     @functools.wraps(query)
-    async def handler(call: Call[NoInput]) -> Value:
+    async def handler(call: ApiCall[NoInput]) -> Value:
         result = query(call.context, *call.path.values())
         return result if isinstance(result, Value) else await result
 
     return handler
 
 
-def threaded_handler(query: Callable[[ReadContext], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
+def threaded_handler(query: Callable[[ReadContext], Value]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
     """Return a handler that runs `query` in a thread, because it is slow in a large cluster."""
 
     @functools.wraps(query)
-    async def handler(call: Call[NoInput]) -> Value:
+    async def handler(call: ApiCall[NoInput]) -> Value:
         return await run_in_thread(query, call.context)
 
     return handler
 
 
-def paged_handler(query: Callable[[ReadContext, PageRequest], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
+def paged_handler(query: Callable[[ReadContext, PageRequest], Value]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
     """Return a handler for a paginated list. The query runs in a thread."""
 
     @functools.wraps(query)
-    async def handler(call: Call[NoInput]) -> Value:
+    async def handler(call: ApiCall[NoInput]) -> Value:
         return await run_in_thread(lambda context: query(context, call.page), call.context)
 
     return handler

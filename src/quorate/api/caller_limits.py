@@ -31,15 +31,15 @@ MAX_RUNNING_REQUESTS: Final = 4
 """Maximum concurrent requests of a viewer, or concurrent queries of an operator, on one node.
 
 Each can take many megabytes. Also, the CPU share only delays requests that have not started."""
-CPU_SHARE: Final = 0.2
+CPU_SHARE_PER_CALLER: Final = 0.2
 """Sustained fraction of interpreter time that a viewer or operator may use, in the event loop or in threads."""
-BURST_S: Final = 1.5
+CPU_BURST_ALLOWANCE_S: Final = 1.5
 """How far a caller may run ahead of the CPU share before requests are delayed, in seconds."""
 _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
 """Unauthenticated callers are limited per connection. A shared limit could lock out joining nodes."""
 
 
-class _Share:
+class _CallerUsage:
     def __init__(self, role: Role, threads: Pool) -> None:
         self.open_requests = 0
         self._role = role
@@ -62,7 +62,9 @@ class _Share:
     async def wait_for_turn(self) -> None:
         """Sleep until the API caller is back within its CPU quota. Always yields to the event loop."""
         async with self._turn:
-            await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
+            await asyncio.sleep(
+                self._used_until_s - CPU_BURST_ALLOWANCE_S - boot_time_s() if self._role in _LIMITED else 0
+            )
 
     async def paced(self, stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
         """Yield the chunks of a response, throttled to the caller's CPU share."""
@@ -75,23 +77,23 @@ class _Share:
             yield part
 
     def charge(self, used_s: float) -> None:
-        self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / CPU_SHARE
+        self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / CPU_SHARE_PER_CALLER
 
 
-class CallerLimits:
+class CallerLimiter:
     """Tracks each caller's requests on one node, and assigns thread pools."""
 
     def __init__(self) -> None:
         self._threads_of = {role: Pool(maximum) for role, maximum in THREADS_PER_ROLE.items()}
-        self._shares: dict[tuple[str, Role, bool], _Share] = {}
+        self._shares: dict[tuple[str, Role, bool], _CallerUsage] = {}
         """Never deleted, because a share records the CPU time used. Only administrators can create names."""
 
     @contextlib.contextmanager
-    def admit(self, caller: Caller) -> Iterator[_Share]:
+    def admit(self, caller: Caller) -> Iterator[_CallerUsage]:
         """Count the `with` block as an open request of the caller. Raises Refused if it has too many."""
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
-            share = self._shares[key] = _Share(caller.role, self._threads_of[caller.role])
+            share = self._shares[key] = _CallerUsage(caller.role, self._threads_of[caller.role])
         if caller.role in _LIMITED and share.open_requests >= MAX_OPEN_REQUESTS:
             raise Refused([error("too_many_requests", caller=caller.name, most=MAX_OPEN_REQUESTS)])
         share.open_requests += 1

@@ -30,7 +30,7 @@ from quorate.model.problems import Problem, error, limited_problems, warning
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import CORE_GROUP, should_be_online, wants_online
 
-MAX_FINDINGS: Final = 3
+MAX_REPORTED_FINDINGS: Final = 3
 
 
 def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tuple[Problem, ...]:
@@ -52,10 +52,12 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         return (replica_request_problem(view, done, context.wall_time_s()),)
     found = explain_group(view, group, decision_time_now(context))
     if found.running and (is_clone_instance(group) or view.groups[group].record.is_cloned):
-        reason = "; ".join(found.findings[:MAX_FINDINGS] or found.waits_for) or "other nodes have the instances"
+        reason = (
+            "; ".join(found.findings[:MAX_REPORTED_FINDINGS] or found.waits_for) or "other nodes have the instances"
+        )
         return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
     if not found.why_not_running or _is_running(view, group):
-        return (_not_on_target(view, group, began_s),)
+        return (_wrong_node_problem(view, group, began_s),)
     name, details = found.group, _explain_command(found.group)
 
     def problem(why: str) -> Problem:
@@ -75,7 +77,7 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
         return (replica_request_problem(view, done, context.wall_time_s()),)
     found = explain_group(view, group, decision_time_now(context))
     reason = "; ".join(
-        (found.waits_for if found.running or _is_running(view, group) else found.findings)[:MAX_FINDINGS]
+        (found.waits_for if found.running or _is_running(view, group) else found.findings)[:MAX_REPORTED_FINDINGS]
     )
     steps = "; ".join(found.what_would_help) or _explain_command(found.group)
     return (
@@ -109,7 +111,7 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
         return (error("node_not_upgraded", where=done.name, node=done.name, why=why),)
     if intent.eviction is None and not intent.drain:
         return (error("drain_cancelled", where=done.name, node=done.name),)
-    found = [_cannot_leave(view, group, node) for group in unmovable_groups(view, node)]
+    found = [_unmovable_group_problem(view, group, node) for group in unmovable_groups(view, node)]
     for instance in filter(is_clone_instance, wait.groups_of(view, node)):
         found += failure_reasons(context, ChangeResult(id=instance, name=view.group_name(instance)), 0.0)
     if intent.eviction and (obstacle := vote_obstacle(view, node)):
@@ -118,7 +120,7 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
     return tuple(found)
 
 
-def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
+def _wrong_node_problem(view: ClusterView, group: str, began_s: float) -> Problem:
     spec, now = view.groups[group].record, view.assignments[group].record
     name, here = spec.name, node_name(view, now.owner)
     failures = dict[int, tuple[float, str]]()
@@ -141,7 +143,7 @@ def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
     return error("group_not_moved", where=name, group=name, node=here)
 
 
-def _cannot_leave(view: ClusterView, group: str, node: int) -> Problem:
+def _unmovable_group_problem(view: ClusterView, group: str, node: int) -> Problem:
     spec, placement_state = view.groups[group].record, PlacementState(view)
     found = [reason for reason in rank_nodes(placement_state, spec, "move").against if reason.node != node]
     against = "; ".join(format_reason(view, reason) for reason in found)

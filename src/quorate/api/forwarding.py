@@ -21,9 +21,9 @@ from quorate.runtime.http_clients import HttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
 from quorate.runtime.overriding import override
 
-ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
-WITH_ROLE: Final = "x-quorate-role"
-WITH_CREDENTIAL: Final = "x-quorate-credential"
+ON_BEHALF_OF_HEADER: Final = "x-quorate-on-behalf-of"
+ROLE_HEADER: Final = "x-quorate-role"
+CREDENTIAL_HEADER: Final = "x-quorate-credential"
 CONNECT_TIMEOUT_S: Final = 2.5
 """Timeout for the TCP connection, and again for the TLS handshake, in seconds.
 
@@ -38,11 +38,11 @@ CertificateFiles = tuple[Path, Path]
 
 def forwarded_caller(sender: Caller, headers: Mapping[str, str]) -> Caller | None:
     """Return the original caller of a forwarded request, or None if the sender acts on its own behalf."""
-    name, role = unquote(headers.get(ON_BEHALF_OF, "")), headers.get(WITH_ROLE)
+    name, role = unquote(headers.get(ON_BEHALF_OF_HEADER, "")), headers.get(ROLE_HEADER)
     if not sender.is_node or (not name and role is None):
         return None
     granted = Role.__members__.get((role or "").upper(), Role.NOBODY)
-    return Caller(name, granted, is_forwarded=True, credential=unquote(headers.get(WITH_CREDENTIAL, "")))
+    return Caller(name, granted, is_forwarded=True, credential=unquote(headers.get(CREDENTIAL_HEADER, "")))
 
 
 def _headers_for(caller: Caller | None) -> dict[str, str]:
@@ -50,7 +50,7 @@ def _headers_for(caller: Caller | None) -> dict[str, str]:
         return {}
     # Percent-encode the name: a header allows neither line breaks nor non-ASCII characters.
     name, role, credential = quote(caller.name), caller.role.name.lower(), quote(caller.credential)
-    return {ON_BEHALF_OF: name, WITH_ROLE: role, **({WITH_CREDENTIAL: credential} if credential else {})}
+    return {ON_BEHALF_OF_HEADER: name, ROLE_HEADER: role, **({CREDENTIAL_HEADER: credential} if credential else {})}
 
 
 class Forwarder:

@@ -20,7 +20,7 @@ from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.model.base import DECODING_ERRORS, Value, prepare_type
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
 
-V = TypeVar("V", bound=Value)
+ValueT = TypeVar("V", bound=Value)
 
 MAX_ERROR_CHARACTERS: Final = 200
 """Maximum length of the description of one invalid value."""
@@ -36,7 +36,7 @@ def truncate_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
     return tuple(limited_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
 
 
-def read_body(data: bytes, kind: type[V], *, is_large: bool = False) -> V:
+def parse_body(data: bytes, kind: type[ValueT], *, is_large: bool = False) -> ValueT:
     """Parse a JSON request body. Raise Refused with all problems.
 
     An empty body counts as an empty object. With `is_large`, the number of values is unlimited.
@@ -49,7 +49,7 @@ def read_body(data: bytes, kind: type[V], *, is_large: bool = False) -> V:
         raise Refused([error("body_not_object", where="body")])
     if not is_large and _has_too_many_values(raw):
         raise Refused([error("too_many_values", where="body", most=MAX_BODY_VALUES)])
-    return read_fields(raw, kind)
+    return parse_fields(raw, kind)
 
 
 def _has_too_many_values(raw: object) -> bool:
@@ -61,7 +61,7 @@ def _has_too_many_values(raw: object) -> bool:
     return False
 
 
-def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
+def parse_fields(raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
     """Convert raw fields to a value of type `kind`. Raise Refused with all problems."""
     fields = _fields_of(kind)
     # Keep these names as strings: hundreds of thousands of objects would keep the garbage collector busy.
@@ -113,7 +113,7 @@ def _ignored_fields(raw: object, value: object, where: str) -> Iterator[_Unknown
             yield from _ignored_fields(inner, read, f"{where}.{number}")
 
 
-def read_seconds(text: str | None, name: str) -> float | None:
+def parse_seconds_parameter(text: str | None, name: str) -> float | None:
     """Parse a query parameter as seconds. Raise Refused if it is invalid."""
     if text is None:
         return None
@@ -126,7 +126,7 @@ def read_seconds(text: str | None, name: str) -> float | None:
     return seconds
 
 
-def read_limit(text: str | None) -> int | None:
+def parse_limit_parameter(text: str | None) -> int | None:
     """Parse the `limit` query parameter. Return None if it is absent.
 
     Raise Refused unless it is an integer from 1 to `MAX_PAGE_SIZE`.
@@ -137,7 +137,7 @@ def read_limit(text: str | None) -> int | None:
     return limit
 
 
-def read_flag(text: str | None, name: str) -> bool:
+def parse_flag_parameter(text: str | None, name: str) -> bool:
     """Parse a boolean query parameter. Return False if it is absent, and raise Refused if it is invalid."""
     if text is None or text.casefold() in {"false", "0", "no"}:
         return False

@@ -16,7 +16,7 @@ from quorate.control.queries.node_metrics import node_metrics
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
-CONTENT_TYPE: Final = CONTENT_TYPE_PLAIN_0_0_4
+METRICS_CONTENT_TYPE: Final = CONTENT_TYPE_PLAIN_0_0_4
 
 
 class _Collected(Collector):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any, Final
 
-from quorate.api.inputs import read_flag, read_limit, read_seconds
+from quorate.api.inputs import parse_flag_parameter, parse_limit_parameter, parse_seconds_parameter
 from quorate.control.execution.names import unknown_input
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.control.history.past_changes import DEFAULT_PAGE_SIZE
@@ -120,11 +120,11 @@ def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
 def _check_value(name: str, value: str) -> None:
     match QUERY_PARAMETERS[name].schema["type"]:
         case "boolean":
-            read_flag(value, name)
+            parse_flag_parameter(value, name)
         case "number":
-            read_seconds(value, name)
+            parse_seconds_parameter(value, name)
         case "integer":
-            read_limit(value)
+            parse_limit_parameter(value)
         case _ if name == "reason" and len(value) > MAX_REASON_CHARACTERS:
             raise Refused([error("reason_too_long", where=name, length=len(value), most=MAX_REASON_CHARACTERS)])
         case _ if name == "change_id" and change_id_time_s(value) is None:

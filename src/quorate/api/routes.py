@@ -10,8 +10,8 @@ from quorate.api.call import (
     CHANGE_PARAMETERS,
     PAGE_PARAMETERS,
     NoInput,
+    changed_node_number,
     command_handler,
-    node_of,
     paged_handler,
     query_handler,
     threaded_handler,
@@ -33,7 +33,7 @@ from quorate.api.handlers import (
     validation_handlers,
 )
 from quorate.api.handlers.batch_handlers import batch_handler
-from quorate.api.inputs import read_flag
+from quorate.api.inputs import parse_flag_parameter
 from quorate.control.cluster import (
     alert_receivers,
     certificate,
@@ -79,8 +79,8 @@ Handler = Callable[[Any], Awaitable[Value]]
 MAX_BODY_BYTES: Final = 1 << 20
 MAX_UNPRIVILEGED_BODY_BYTES: Final = 64 << 10
 """Maximum body size that the daemon parses for a non-administrator, in bytes."""
-MAX_CONFIGURATION_BYTES: Final = 4 << 20
-MAX_RESTORE_BYTES: Final = 64 << 20
+MAX_CONFIGURATION_BODY_BYTES: Final = 4 << 20
+MAX_RESTORE_BODY_BYTES: Final = 64 << 20
 
 
 class Route(LocalValue, dict=True):
@@ -113,14 +113,14 @@ class Route(LocalValue, dict=True):
 
         An administrator's dry run may query other nodes and probe disks, so a worker only predicts its effects.
         """
-        if read_flag(query.get("preview"), "preview"):
+        if parse_flag_parameter(query.get("preview"), "preview"):
             return role < Role.ADMINISTRATOR
         return self.in_worker or (self.path == HISTORY_PATH and bool(query.get("text")))
 
     @property
     def preview_role(self) -> Role:
-        """The role that a dry run requires: viewer for the paths in `VIEWER_PREVIEWS`, else the route's role."""
-        return Role.VIEWER if self.method == "POST" and self.path in VIEWER_PREVIEWS else self.role
+        """The role that a dry run requires: viewer for the paths in `VIEWER_PREVIEW_PATHS`, else the route's role."""
+        return Role.VIEWER if self.method == "POST" and self.path in VIEWER_PREVIEW_PATHS else self.role
 
     @property
     def changes(self) -> bool:
@@ -146,7 +146,7 @@ class Route(LocalValue, dict=True):
         return ChangeResponse if get_origin(found) is Transaction else found
 
 
-VIEWER_PREVIEWS: Final = frozenset({
+VIEWER_PREVIEW_PATHS: Final = frozenset({
     "/v1/groups/{name}/start", "/v1/groups/{name}/stop", "/v1/groups/{name}/move",
     "/v1/nodes/{name}/drain", "/v1/nodes/{name}/resume", "/v1/nodes/{name}/stop", "/v1/nodes/{name}/restart",
     "/v1/changes",  # each of its changes needs the role of its own preview
@@ -186,13 +186,13 @@ SIGN_IN_LINK_PATH: Final = "/v1/sign-in-link"
 _SINGLE_ROUTES: Final = (
     _read_route("/v1/me", cluster_handlers.who_am_i),
     Route("POST", "/v1/me/certificate", Role.VIEWER, user_handlers.renew_own_certificate),
-    _public_route("GET", "/v1/keys", node_handlers.shared_keys),
+    _public_route("GET", "/v1/keys", node_handlers.get_shared_keys),
     Route("GET", "/v1/users", Role.ADMINISTRATOR, query_handler(users.list_users)),
     Route("POST", "/v1/users", Role.ADMINISTRATOR, user_handlers.issue_certificate, ("reason",)),
     _administrator_route("PUT", "/v1/users/{name}/password", user_handlers.set_password),
     Route("GET", "/v1/sessions", Role.ADMINISTRATOR, query_handler(sessions.list_sessions)),
     _administrator_route("DELETE", "/v1/sessions/{name}", command_handler(sessions.end_session)),
-    Route("POST", SIGN_IN_LINK_PATH, Role.VIEWER, user_handlers.make_sign_in_link),
+    Route("POST", SIGN_IN_LINK_PATH, Role.VIEWER, user_handlers.create_sign_in_link),
     _administrator_route("POST", "/v1/users/{name}/revoke", user_handlers.revoke_user),
     _read_route("/v1/cluster", threaded_handler(status.cluster_status)),
     _administrator_route("PATCH", "/v1/cluster", cluster_handlers.change_cluster),
@@ -200,7 +200,7 @@ _SINGLE_ROUTES: Final = (
     _operator_route("/v1/cluster/maintenance", command_handler(maintenance.set_cluster_maintenance)),
     _administrator_route("POST", "/v1/cluster/rename", command_handler(cluster.rename_cluster)),
     _read_route("/v1/cluster/certificate", query_handler(certificate.show_certificate)),
-    _administrator_route("PUT", "/v1/cluster/certificate", cluster_handlers.use_given_certificate),
+    _administrator_route("PUT", "/v1/cluster/certificate", cluster_handlers.set_custom_certificate),
     _administrator_route("DELETE", "/v1/cluster/certificate", command_handler(certificate.reset_certificate)),
     _administrator_route("POST", "/v1/cluster/upgrade-level", command_handler(cluster.upgrade_level)),
     _administrator_route(
@@ -212,32 +212,32 @@ _SINGLE_ROUTES: Final = (
         Role.ADMINISTRATOR,
         backup_handlers.take_backup,
         ("reason",),
-        max_body_bytes=MAX_RESTORE_BYTES,
+        max_body_bytes=MAX_RESTORE_BODY_BYTES,
     ),
     Route(
         "POST",
         "/v1/cluster/restore",
         Role.ADMINISTRATOR,
-        backup_handlers.restore,
+        backup_handlers.restore_backup,
         ("reason",),
-        max_body_bytes=MAX_RESTORE_BYTES,
+        max_body_bytes=MAX_RESTORE_BODY_BYTES,
     ),
-    _worker_route("/v1/configuration", configuration_handlers.export_file, "managed_by", "states"),
+    _worker_route("/v1/configuration", configuration_handlers.export_configuration_file, "managed_by", "states"),
     Route(
         "POST",
         "/v1/configuration/apply",
         Role.ADMINISTRATOR,
-        configuration_handlers.apply_file,
+        configuration_handlers.apply_configuration_file,
         (*CHANGE_PARAMETERS, "ignore_agent"),
-        max_body_bytes=MAX_CONFIGURATION_BYTES,
+        max_body_bytes=MAX_CONFIGURATION_BODY_BYTES,
     ),
     Route(
         "POST",
         COMPARE_PATH,
         Role.VIEWER,
-        configuration_handlers.compare_file,
+        configuration_handlers.compare_configuration_file,
         in_worker=True,
-        max_body_bytes=MAX_CONFIGURATION_BYTES,
+        max_body_bytes=MAX_CONFIGURATION_BODY_BYTES,
     ),
     _administrator_route("POST", "/v1/cluster/stop", cluster_handlers.stop_cluster),
     _administrator_route("POST", "/v1/cluster/destroy", cluster_handlers.destroy_cluster),
@@ -252,14 +252,16 @@ _SINGLE_ROUTES: Final = (
     _administrator_route(
         "PATCH",
         "/v1/nodes/{name}",
-        command_handler(node_properties.change_node, lambda view, done: wait.until_vote_removed(node_of(view, done))),
+        command_handler(
+            node_properties.change_node, lambda view, done: wait.until_vote_removed(changed_node_number(view, done))
+        ),
     ),
     _operator_route("/v1/nodes/{name}/pause", command_handler(nodes.pause_node)),
     _operator_route("/v1/nodes/{name}/resume", command_handler(nodes.resume_node)),
     _operator_route("/v1/nodes/{name}/maintenance", command_handler(maintenance.set_node_maintenance)),
     _operator_route(
         "/v1/nodes/{name}/drain",
-        command_handler(nodes.drain_node, lambda view, done: wait.until_node_drained(node_of(view, done))),
+        command_handler(nodes.drain_node, lambda view, done: wait.until_node_drained(changed_node_number(view, done))),
     ),
     _operator_route("/v1/nodes/{name}/stop", node_handlers.stop_node, runs_on_named_node=True),
     _operator_route(
@@ -268,23 +270,25 @@ _SINGLE_ROUTES: Final = (
     _operator_route(
         "/v1/nodes/{name}/upgrade",
         command_handler(
-            upgrade_node.upgrade_node, lambda view, done: upgrade_node.until_node_upgraded(node_of(view, done))
+            upgrade_node.upgrade_node,
+            lambda view, done: upgrade_node.until_node_upgraded(changed_node_number(view, done)),
         ),
     ),
     _operator_route("/v1/nodes/{name}/clear-quarantine", command_handler(clear_quarantine)),
-    _operator_route("/v1/nodes/{name}/confirm-off", node_handlers.confirm_off),
+    _operator_route("/v1/nodes/{name}/confirm-off", node_handlers.confirm_powered_off),
     _administrator_route("POST", "/v1/nodes/{name}/fence", node_handlers.fence_node),
     _administrator_route("POST", "/v1/nodes/{name}/rename", command_handler(nodes.rename_node)),
     _administrator_route(
         "POST",
         "/v1/nodes/{name}/rebuild-member",
         command_handler(
-            rebuild_member.rebuild_member, lambda view, done: rebuild_member.until_member_rebuilt(node_of(view, done))
+            rebuild_member.rebuild_member,
+            lambda view, done: rebuild_member.until_member_rebuilt(changed_node_number(view, done)),
         ),
     ),
     _administrator_route("POST", "/v1/nodes/{name}/evict", node_handlers.evict_node),
     _read_route("/v1/fence", query_handler(fence_devices.list_devices)),
-    _administrator_route("POST", "/v1/fence", cluster_handlers.create_device),
+    _administrator_route("POST", "/v1/fence", cluster_handlers.create_fence_device),
     _read_route("/v1/fence/{name}", query_handler(fence_devices.show_device)),
     _administrator_route("PATCH", "/v1/fence/{name}", command_handler(fence_devices.change_device)),
     _administrator_route("DELETE", "/v1/fence/{name}", command_handler(fence_devices.delete_device)),
@@ -311,12 +315,12 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("DELETE", "/v1/checks/{name}", command_handler(checks.delete_check)),
     _read_route("/v1/alerts", query_handler(alert_receivers.list_alerts)),
     _read_route("/v1/alert-receivers", query_handler(alert_receivers.list_receivers)),
-    _administrator_route("POST", "/v1/alert-receivers", path_handlers.create_receiver),
+    _administrator_route("POST", "/v1/alert-receivers", path_handlers.create_alert_receiver),
     _read_route("/v1/alert-receivers/{name}", query_handler(alert_receivers.show_receiver)),
-    _administrator_route("PATCH", "/v1/alert-receivers/{name}", path_handlers.change_receiver),
+    _administrator_route("PATCH", "/v1/alert-receivers/{name}", path_handlers.change_alert_receiver),
     _administrator_route("DELETE", "/v1/alert-receivers/{name}", command_handler(alert_receivers.delete_receiver)),
     # Not GET: clients retry a GET if the response is lost, which would send the message twice.
-    Route("POST", "/v1/alert-receivers/{name}/test", Role.OPERATOR, support_handlers.check_receiver),
+    Route("POST", "/v1/alert-receivers/{name}/test", Role.OPERATOR, support_handlers.send_test_alert),
     _read_route("/v1/groups", paged_handler(objects.list_groups), *PAGE_PARAMETERS),
     _read_route("/v1/places", threaded_handler(candidate_nodes.list_candidate_nodes)),
     _administrator_route("POST", "/v1/groups", command_handler(group.create_group)),
@@ -377,12 +381,16 @@ _SINGLE_ROUTES: Final = (
         ),
     ),
     # An administrator can already run any program on every node, so these checks reveal nothing new.
-    Route("POST", "/v1/can-run", Role.ADMINISTRATOR, preflight_handlers.can_run),
+    Route("POST", "/v1/can-run", Role.ADMINISTRATOR, preflight_handlers.run_preflight),
     Route(
-        "POST", "/v1/nodes/{name}/can-run", Role.ADMINISTRATOR, preflight_handlers.node_can_run, runs_on_named_node=True
+        "POST",
+        "/v1/nodes/{name}/can-run",
+        Role.ADMINISTRATOR,
+        preflight_handlers.run_node_preflight,
+        runs_on_named_node=True,
     ),
     _administrator_route("POST", "/v1/resources", group_handlers.create_resource, "ignore_agent"),
-    Route("GET", "/v1/resources/{name}/log", Role.OPERATOR, support_handlers.resource_log, ("limit", "after")),
+    Route("GET", "/v1/resources/{name}/log", Role.OPERATOR, support_handlers.collect_resource_log, ("limit", "after")),
     _read_route("/v1/resources/{name}", object_handlers.show_resource, "all"),
     _administrator_route(
         "POST", "/v1/groups/{name}/adopt", command_handler(adoption.adopt_data, adoption.until_data_adopted)
@@ -391,7 +399,7 @@ _SINGLE_ROUTES: Final = (
         "POST",
         "/v1/nodes/{name}/database-job",
         Role.ADMINISTRATOR,
-        database_handlers.database_job,
+        database_handlers.start_or_poll_database_job,
         runs_on_named_node=True,
     ),
     _read_route("/v1/resources/{name}/runs", query_handler(job_runs.list_job_runs)),
@@ -435,19 +443,19 @@ _SINGLE_ROUTES: Final = (
         "/v1/resources/{name}/fail",
         command_handler(resource.fail_resource, lambda _, done: wait.until_resource_failed(done.id, done.operation)),
     ),
-    _operator_route("/v1/resources/{name}/maintenance", group_handlers.maintain_resource),
+    _operator_route("/v1/resources/{name}/maintenance", group_handlers.set_maintenance),
     _read_route("/v1/properties", cluster_handlers.list_properties, "kind", "object"),
     _administrator_route("PATCH", "/v1/properties", group_handlers.set_properties, "ignore_agent"),
     _read_route("/v1/quorum", query_handler(quorum.show_quorum)),
-    _read_route("/v1/quorum/would-hold", cluster_handlers.would_hold, "without"),
+    _read_route("/v1/quorum/would-hold", cluster_handlers.check_quorum_without_nodes, "without"),
     _administrator_route("PATCH", "/v1/quorum", cluster_handlers.set_quorum),
     _read_route("/v1/networks", query_handler(network_views.list_networks)),
     _read_route("/v1/networks/{name}", query_handler(network_views.show_network)),
     _administrator_route("PATCH", "/v1/networks/{name}", command_handler(networks.change_network)),
     _administrator_route("POST", "/v1/networks/{name}/rename", command_handler(networks.rename_network)),
     _read_route("/v1/validation", validation_handlers.validate_cluster),
-    Route("POST", "/v1/validation/joining", Role.ADMINISTRATOR, validation_handlers.check_joining),
-    Route("GET", "/v1/nodes/{name}/facts", Role.VIEWER, validation_handlers.node_facts, runs_on_named_node=True),
+    Route("POST", "/v1/validation/joining", Role.ADMINISTRATOR, validation_handlers.validate_joining_machines),
+    Route("GET", "/v1/nodes/{name}/facts", Role.VIEWER, validation_handlers.get_machine_facts, runs_on_named_node=True),
     Route(
         "POST",
         "/v1/nodes/{name}/probes",
@@ -456,7 +464,7 @@ _SINGLE_ROUTES: Final = (
         runs_on_named_node=True,
     ),
     _read_route("/v1/paths", node_handlers.list_paths),
-    Route("GET", "/v1/nodes/{name}/paths", Role.VIEWER, node_handlers.node_paths, runs_on_named_node=True),
+    Route("GET", "/v1/nodes/{name}/paths", Role.VIEWER, node_handlers.list_node_paths, runs_on_named_node=True),
     _read_route("/v1/interfaces", query_handler(network_views.list_interfaces)),
     _read_route("/v1/interfaces/{name}", query_handler(network_views.show_interface)),
     _administrator_route("PATCH", "/v1/interfaces/{name}", command_handler(networks.change_interface)),
@@ -470,13 +478,13 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/operations", query_handler(operations.list_operations)),
     _operator_route("/v1/operations/{name}/cancel", command_handler(operations.cancel_operation)),
     _read_route(HISTORY_PATH, backup_handlers.list_history, "object", "text", "after", "limit"),
-    _worker_route("/v1/history/diff", backup_handlers.show_difference, "since", "until", "object"),
+    _worker_route("/v1/history/diff", backup_handlers.diff_configuration, "since", "until", "object"),
     _worker_route("/v1/history/{name}", query_handler(past_changes.show_change)),
     _administrator_route("POST", "/v1/history/{name}/revert", backup_handlers.revert_change),
     Route("POST", "/v1/tokens", Role.ADMINISTRATOR, joining_handlers.create_token, ("reason",)),
     Route("GET", "/v1/tokens", Role.ADMINISTRATOR, query_handler(join_tokens.list_tokens)),
     _administrator_route("POST", "/v1/tokens/{name}/revoke", joining_handlers.revoke_token),
-    _public_route("POST", "/v1/join", joining_handlers.join),
+    _public_route("POST", "/v1/join", joining_handlers.join_as_node),
     _public_route("POST", "/v1/witness-join", joining_handlers.join_as_witness),
     _public_route("POST", "/v1/witness-keys", joining_handlers.renew_witness_keys),
     _public_route("POST", "/v1/witness-log", joining_handlers.compare_witness_log),

@@ -35,20 +35,20 @@ from quorate.runtime.threads import in_thread
 from quorate.schema.users import SignInRequest, SignInResponse
 from quorate.wire.console_connection import bind_session
 
-BEARER: Final = "Bearer "
-SECRET_BYTES: Final = 32
+BEARER_PREFIX: Final = "Bearer "
+TOKEN_BYTES: Final = 32
 MIN_PASSWORD_LENGTH: Final = 12
-MAX_WAITING: Final = 20
+MAX_PENDING_SIGN_INS: Final = 20
 """Maximum number of sign-ins that wait for a password check."""
-MAX_LINKS: Final = 30
+MAX_SIGN_IN_LINKS_PER_MINUTE: Final = 30
 """Maximum sign-in links per user, node and minute."""
-SIMULTANEOUS_CHECKS: Final = 2
+MAX_CONCURRENT_PASSWORD_CHECKS: Final = 2
 """Each check takes 19 MiB of memory and much CPU time."""
-FREE_ATTEMPTS: Final = 3
-MAX_DELAY_S: Final = 60
-FAILURE_TTL_S: Final = 3600.0
+ATTEMPTS_BEFORE_BACKOFF: Final = 3
+MAX_SIGN_IN_BACKOFF_S: Final = 60
+FAILED_ATTEMPT_TTL_S: Final = 3600.0
 """An address's failed attempts expire this many seconds after the last one."""
-MAX_SOURCES: Final = 1000
+MAX_TRACKED_ADDRESSES: Final = 1000
 
 
 class SessionManager:
@@ -57,17 +57,17 @@ class SessionManager:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._backoff, self._lines = SignInBackoff(), LogRateLimiter()
-        self._links = LogRateLimiter(MAX_LINKS)
+        self._links = LogRateLimiter(MAX_SIGN_IN_LINKS_PER_MINUTE)
         self._local_sessions: dict[str, ConsoleSession] = {}
         """Sessions started while the cluster had no majority. They are read-only, and valid only as long as the
         password."""
         self._waiting = 0
-        self._checks = asyncio.Semaphore(SIMULTANEOUS_CHECKS)
+        self._checks = asyncio.Semaphore(MAX_CONCURRENT_PASSWORD_CHECKS)
         self._extensions = set[asyncio.Task[None]]()
 
     def caller(self, request: Request) -> Caller | None:
         """Return the user whose session token this console request carries, or None."""
-        own, now_s = _session_of(request), self._context.wall_time_s()
+        own, now_s = _session_token_hash(request), self._context.wall_time_s()
         view = self._context.view
         known = view.sessions.get(own)
         user = sessions.caller_of_session(view, known.record if known else self._local_sessions.get(own), now_s)
@@ -85,11 +85,11 @@ class SessionManager:
     def count_link(self, caller: Caller) -> None:
         """Count a request for a sign-in link. Raises Refused if the caller exceeds the rate limit."""
         if caller.role and self._links.admit((caller.name, caller.role), boot_time_s()) is None:
-            raise Refused([error("too_many_links", caller=caller.name, most=MAX_LINKS)])
+            raise Refused([error("too_many_links", caller=caller.name, most=MAX_SIGN_IN_LINKS_PER_MINUTE)])
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session for a user with a valid password or link. Raises Refused."""
-        session = bind_session(secrets.token_urlsafe(SECRET_BYTES), request.source)
+        session = bind_session(secrets.token_urlsafe(TOKEN_BYTES), request.source)
         own = sessions.token_hash(session)
         if request.code:
             code = sessions.token_hash(request.code)
@@ -134,7 +134,7 @@ class SessionManager:
 
     async def sign_out(self, request: Request) -> None:
         """End the session whose token this console request carries."""
-        own = _session_of(request)
+        own = _session_token_hash(request)
         self._local_sessions.pop(own, None)
         if own in self._context.view.sessions:
             await execute(
@@ -145,7 +145,7 @@ class SessionManager:
 
     async def _check_password(self, request: SignInRequest) -> Password:
         self._check_backoff(request.source)
-        if self._waiting >= MAX_WAITING:
+        if self._waiting >= MAX_PENDING_SIGN_INS:
             raise Refused([error("sign_in_delayed", where="password", seconds=1)])
         self._waiting += 1
         try:
@@ -176,9 +176,9 @@ class SessionManager:
             return  # the next use extends the session
 
 
-def _session_of(request: Request) -> str:
+def _session_token_hash(request: Request) -> str:
     header = request.headers.get("authorization", "")
-    return sessions.token_hash(header.removeprefix(BEARER)) if header.startswith(BEARER) else ""
+    return sessions.token_hash(header.removeprefix(BEARER_PREFIX)) if header.startswith(BEARER_PREFIX) else ""
 
 
 async def hash_new_password(password: str) -> str:
@@ -201,17 +201,17 @@ class SignInBackoff:
     def wait_s(self, source: str, now_s: float) -> float:
         """Return the seconds until a client address may try to sign in again. Failures for all users add up."""
         by_name, last_s = self._by_source.get(source, (Counter[str](), now_s))
-        beyond = by_name.total() - FREE_ATTEMPTS
-        return max(last_s + min(1 << beyond, MAX_DELAY_S) - now_s, 0.0) if beyond > 0 else 0.0
+        beyond = by_name.total() - ATTEMPTS_BEFORE_BACKOFF
+        return max(last_s + min(1 << beyond, MAX_SIGN_IN_BACKOFF_S) - now_s, 0.0) if beyond > 0 else 0.0
 
     def add(self, source: str, name: str, now_s: float) -> None:
         """Record a failed attempt. `name` is empty if there is no such user."""
         by_name, last_s = self._by_source.pop(source, (Counter[str](), now_s))
-        if now_s - last_s >= FAILURE_TTL_S:
+        if now_s - last_s >= FAILED_ATTEMPT_TTL_S:
             by_name.clear()
         by_name[name] += 1
         self._by_source[source] = by_name, now_s
-        if len(self._by_source) > MAX_SOURCES:
+        if len(self._by_source) > MAX_TRACKED_ADDRESSES:
             del self._by_source[next(iter(self._by_source))]
 
     def reset(self, source: str, name: str) -> None:

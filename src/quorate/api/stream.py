@@ -15,7 +15,7 @@ from quorate.control.events.stream import EventBus
 from quorate.model.base import encode_all_fields
 from quorate.schema.events import Event
 
-KEEP_ALIVE_S: Final = 15.0
+KEEPALIVE_INTERVAL_S: Final = 15.0
 """Interval of keepalive comments on an idle stream, in seconds. They show both sides that the connection works."""
 
 
@@ -37,7 +37,7 @@ async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
             yield b"event: changed\ndata: %s\n\n" % encode_all_fields(change)
             continue
         try:
-            async with asyncio.timeout(KEEP_ALIVE_S):
+            async with asyncio.timeout(KEEPALIVE_INTERVAL_S):
                 await bus.wait_for_change()
         except TimeoutError:
             yield b": still here\n\n"
@@ -70,10 +70,10 @@ async def event_stream(
         elif clock.time() >= ends_s:
             yield b": no event in time\n\n"
             return
-        elif clock.time() >= sent_s + KEEP_ALIVE_S:
+        elif clock.time() >= sent_s + KEEPALIVE_INTERVAL_S:
             yield b": still here\nid: %s\n\n" % after.encode()
             sent_s = clock.time()
         else:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout_at(min(ends_s, sent_s + KEEP_ALIVE_S)):
+                async with asyncio.timeout_at(min(ends_s, sent_s + KEEPALIVE_INTERVAL_S)):
                     await bus.wait_for_change()

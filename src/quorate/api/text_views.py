@@ -16,13 +16,13 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quoted
 
-MAX_OBJECTS: Final = 500
+MAX_TEXT_LIST_OBJECTS: Final = 500
 """Maximum number of groups or resources in a list that is returned as text."""
-MAX_CHARACTERS: Final = 64 << 10
-MAX_WIDTH: Final = 1000
+MAX_TEXT_RESPONSE_CHARS: Final = 64 << 10
+MAX_TERMINAL_WIDTH: Final = 1000
 
 
-def accepted_width(accepted: str) -> int | None:
+def requested_text_width(accepted: str) -> int | None:
     """Return the terminal width requested in the `Accept` header `accepted`.
 
     0 means text without colors, and None means JSON. Raise Refused if the width is invalid.
@@ -33,12 +33,12 @@ def accepted_width(accepted: str) -> int | None:
     name, _, width = parameter.partition("=")
     if name != "width":
         return 0
-    if not width.isdecimal() or len(width) > len(str(MAX_WIDTH)) or not 0 < int(width) <= MAX_WIDTH:
-        raise Refused([error("text_width", where="accept", width=quoted(width), most=MAX_WIDTH)])
+    if not width.isdecimal() or len(width) > len(str(MAX_TERMINAL_WIDTH)) or not 0 < int(width) <= MAX_TERMINAL_WIDTH:
+        raise Refused([error("text_width", where="accept", width=quoted(width), most=MAX_TERMINAL_WIDTH)])
     return int(width)
 
 
-def check_length(path: str, view: ClusterView, limit: int | None) -> None:
+def check_text_list_size(path: str, view: ClusterView, limit: int | None) -> None:
     """Raise Refused if the list at `path` has too many objects for a plain-text response.
 
     `limit` is the requested page size. The client then falls back to JSON; checking early avoids building the list
@@ -49,7 +49,7 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
         "/v1/groups": len(view.stored_groups),
         "/v1/resources": len(view.stored_resources),
     }
-    if min(objects.get(path, 0), limit or MAX_PAGE_SIZE) > MAX_OBJECTS:
+    if min(objects.get(path, 0), limit or MAX_PAGE_SIZE) > MAX_TEXT_LIST_OBJECTS:
         raise _too_long()
 
 
@@ -63,7 +63,7 @@ def render_text(value: Value, width: int) -> bytes:
     except UnsupportedView:
         raise Refused([error("view_without_text", where="accept")]) from None
     text = "".join(f"{line}\n" for line in plain_lines(page))
-    if len(text) > MAX_CHARACTERS:
+    if len(text) > MAX_TEXT_RESPONSE_CHARS:
         raise _too_long()
     return (colored_text(page, width) if width else text).encode()
 

@@ -7,9 +7,9 @@ import hashlib
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.api.call import Call
-from quorate.api.inputs import read_body, truncate_problems
-from quorate.api.openapi.document import openapi
+from quorate.api.call import ApiCall
+from quorate.api.inputs import parse_body, truncate_problems
+from quorate.api.openapi.document import build_openapi_document
 from quorate.api.routes import ROUTES
 from quorate.api.text_views import render_text
 from quorate.control.execution.access import Caller
@@ -42,7 +42,7 @@ class RawRequest(LocalValue):
     text_width: int | None
 
 
-def respond(context: Context, request: RawRequest) -> bytes:
+def handle_read_request(context: Context, request: RawRequest) -> bytes:
     """Return the response body for a read-only request. Raises Refused or TemporarilyRefused."""
     try:
         result = asyncio.run(_handle(context, request))
@@ -53,10 +53,10 @@ def respond(context: Context, request: RawRequest) -> bytes:
 
 async def _handle(context: Context, request: RawRequest) -> Value:
     route, caller = ROUTES[request.route], request.caller
-    body = read_body(request.body, route.input_type)
-    call = Call(context_for(caller, context), caller, request.path, request.query, body, _query_unsupported)
+    body = parse_body(request.body, route.input_type)
+    call = ApiCall(context_for(caller, context), caller, request.path, request.query, body, _query_unsupported)
     try:
-        return await call.run_once(route.handler)
+        return await call.run_idempotently(route.handler)
     except PreviewOnly as seen:
         return preview_response(context, request.route, seen.result, seen.changed_view, has_changes=seen.has_changes)
 
@@ -96,8 +96,8 @@ def _digest(preview: Preview) -> str:
     return hashlib.sha256(encode(effects)).hexdigest()
 
 
-def openapi_description() -> bytes:
+def encode_openapi_document() -> bytes:
     """Return the OpenAPI document."""
     from importlib import metadata  # loads 30 modules that the daemon does not need
 
-    return encode(openapi(metadata.version("quorate")))
+    return encode(build_openapi_document(metadata.version("quorate")))

@@ -21,7 +21,7 @@ import msgspec
 from pages.type_reference_page import PAGE
 
 from quorate import client, model, wire
-from quorate.api.openapi.document import openapi
+from quorate.api.openapi.document import build_openapi_document
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.main import main
 from quorate.cli.old_names import translate
@@ -99,7 +99,7 @@ def _commands(words: str, command: click.Command) -> Places:
 
 
 def _api() -> Places:
-    document: dict[str, Any] = openapi("test")
+    document: dict[str, Any] = build_openapi_document("test")
     for path, methods in document["paths"].items():
         for method, one in () if BETWEEN_NODES.fullmatch(path) else methods.items():
             yield f"{method.upper()} {path}", (one["operationId"], *(p["name"] for p in one.get("parameters", ())))

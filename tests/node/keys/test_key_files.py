@@ -11,7 +11,7 @@ import pytest
 from in_memory.node_in_memory import make_pki, node_spec
 
 from quorate.adapters import pki
-from quorate.api.listeners.identity import TlsPaths, server_context
+from quorate.api.listeners.identity import TlsPaths, server_tls_context
 from quorate.files import key_names
 from quorate.model.security.shared_keys import NodeKeys
 from quorate.node.config.paths import FilePaths
@@ -98,7 +98,7 @@ def user_connects(certificate: bytes, key: bytes, directory: Path) -> bool:
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     client.check_hostname, client.verify_mode = False, ssl.CERT_NONE  # clients compare the node's public key instead
     client.load_cert_chain(directory / "user.pem", directory / "user.key")
-    return shakes_hands(server_context(TlsPaths.in_directory(directory)), client)
+    return shakes_hands(server_tls_context(TlsPaths.in_directory(directory)), client)
 
 
 def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash(directory: Path) -> None:

@@ -114,7 +114,7 @@ async def test_running_node_shows_its_new_certificate(tmp_path: Path) -> None:
             )
             paths.certificate.write_bytes(renewed + authority.certificate)
             assert await _shown(server.ports[0]) == before
-            server.certificate_renewed()
+            server.reload_certificate()
             assert await _shown(server.ports[0]) == ssl.PEM_cert_to_DER_cert(renewed.decode())
         finally:
             await server.stop()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.adapters.encryption import read_keyring_text
-from quorate.api.call import Call, NoInput
+from quorate.api.call import ApiCall, NoInput
 from quorate.control.backup import backup
 from quorate.control.backup import restore as restoring
 from quorate.control.execution.executor import execute
@@ -16,7 +16,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.history import PastChanges
 
 
-async def take_backup(call: Call[BackupRequest]) -> BackupArchive:
+async def take_backup(call: ApiCall[BackupRequest]) -> BackupArchive:
     """Return the whole cluster database as an archive, at one revision.
 
     Secrets are included only if the request has a key derived from a passphrase.
@@ -27,13 +27,13 @@ async def take_backup(call: Call[BackupRequest]) -> BackupArchive:
     return await backup.take_backup(call.context, call.author, reason, call.body.pass_phrase, keys)
 
 
-async def restore(call: Call[RestoreRequest]) -> RestoreResult:
+async def restore_backup(call: ApiCall[RestoreRequest]) -> RestoreResult:
     """Restore the configuration from a backup. With `preview`, only show what would change."""
     keys = read_keyring_text(call.body.key) if call.body.key else None
     return await restoring.restore(call.context, call.body, call.author, call.query.get("reason", ""), keys)
 
 
-async def list_history(call: Call[NoInput]) -> PastChanges:
+async def list_history(call: ApiCall[NoInput]) -> PastChanges:
     """List past changes, newest first. `object` is the name or id of an object.
 
     With `text`, list only changes whose author, object, reason or values contain all of its words.
@@ -42,7 +42,7 @@ async def list_history(call: Call[NoInput]) -> PastChanges:
     return await history_reading.list_history(call.context, call.page, about, text)
 
 
-async def show_difference(call: Call[NoInput]) -> Difference:
+async def diff_configuration(call: ApiCall[NoInput]) -> Difference:
     """Return the differences between the configurations at `since` and at `until` (default: now).
 
     `object` is the name or id of an object.
@@ -52,7 +52,7 @@ async def show_difference(call: Call[NoInput]) -> Difference:
     return await history_reading.show_difference(call.context, query.get("since", ""), query.get("until", ""), about)
 
 
-async def revert_change(call: Call[RevertRequest]) -> ChangeResponse:
+async def revert_change(call: ApiCall[RevertRequest]) -> ChangeResponse:
     """Revert one change. The path contains the id or revision of the change."""
     if call.committed is not None:
         done = call.committed.result

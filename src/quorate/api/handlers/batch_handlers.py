@@ -12,8 +12,8 @@ from typing import Any, Final, Protocol
 from urllib.parse import unquote
 from uuid import UUID
 
-from quorate.api.call import ONE_CHANGE, Call, Command, ConditionFactory, always_met
-from quorate.api.inputs import read_fields
+from quorate.api.call import SINGLE_CHANGE_HANDLERS, ApiCall, Command, ConditionFactory, until_committed
+from quorate.api.inputs import parse_fields
 from quorate.control.execution.access import Role, require_role
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.combine import TransactionBuilder
@@ -26,13 +26,13 @@ from quorate.model.text.formatting import pluralize
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
 
-MAX_CHANGES: Final = 100
+MAX_CHANGES_PER_BATCH: Final = 100
 """etcd allows 2,048 operations per transaction."""
-MAX_TITLE_CHARACTERS: Final = 200
+MAX_BATCH_TITLE_CHARS: Final = 200
 _MISSING: Final = frozenset({"name_unknown", "dependency_in_other_group"})
 
 
-class SingleRoute(Protocol):
+class BatchableRoute(Protocol):
     """The attributes of an API route that are needed to run its requests in a batch."""
 
     @property
@@ -71,7 +71,7 @@ class SingleRoute(Protocol):
         ...
 
 
-class _Part(LocalValue):
+class _BatchItem(LocalValue):
     command: Command
     until: ConditionFactory | None
     id: str
@@ -80,31 +80,31 @@ class _Part(LocalValue):
     """The group named in the request's path, if any."""
 
 
-class _BatchedCall(Call[Any]):
+class _BatchedCall(ApiCall[Any]):
     """A request whose change is collected for the batch instead of being committed."""
 
-    parts: list[_Part] = []
+    parts: list[_BatchItem] = []
 
     @override
     async def run_change(
-        self, command: Command, until: ConditionFactory | None = always_met, *, steady: bool = False
+        self, command: Command, until: ConditionFactory | None = until_committed, *, steady: bool = False
     ) -> ChangeResponse:
         """Collect the command in `parts` instead of committing it."""
         del steady
-        self.parts.append(_Part(command, until, str(UUID(bytes=self.context.entropy(16), version=4))))
+        self.parts.append(_BatchItem(command, until, str(UUID(bytes=self.context.entropy(16), version=4))))
         return ChangeResponse(id="", name="", changed=False, outcome="noted")
 
 
-def batch_handler(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChanges]], Awaitable[ChangeResponse]]:
+def batch_handler(routes: Iterable[BatchableRoute]) -> Callable[[ApiCall[SeveralChanges]], Awaitable[ChangeResponse]]:
     """Return the API handler that commits several requests to `routes` in one transaction."""
-    known = tuple(route for route in routes if route.handler in ONE_CHANGE)
+    known = tuple(route for route in routes if route.handler in SINGLE_CHANGE_HANDLERS)
 
-    async def several_changes(call: Call[SeveralChanges]) -> ChangeResponse:
+    async def several_changes(call: ApiCall[SeveralChanges]) -> ChangeResponse:
         """Apply several changes atomically, with one preview and one entry in the history."""
-        wanted, problems, parts = call.body.changes, list[Problem](), list[_Part]()
+        wanted, problems, parts = call.body.changes, list[Problem](), list[_BatchItem]()
         changed = set[str]()
-        if not 1 <= len(wanted) <= MAX_CHANGES:
-            raise Refused([error("change_count", where="changes", given=len(wanted), most=MAX_CHANGES)])
+        if not 1 <= len(wanted) <= MAX_CHANGES_PER_BATCH:
+            raise Refused([error("change_count", where="changes", given=len(wanted), most=MAX_CHANGES_PER_BATCH)])
         routed = [_route_of(known, request) for request in wanted]
         _require_roles(call, [route for route, _ in routed])
         for number, (request, (route, path)) in enumerate(zip(wanted, routed, strict=True)):
@@ -113,12 +113,12 @@ def batch_handler(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChange
                 _require_untouched_resource(call.context.view, request, changed)
                 parts += await _collect(call, route, path, request)
             except Refused as refused:
-                problems += _at(number, refused.problems)
+                problems += _with_change_index(number, refused.problems)
         if problems:
             raise Refused(problems)
         done = list[ChangeResult]()
         return await call.run_change(
-            lambda view, change_context: _combine(view, change_context, parts, call.body.title, done),
+            lambda view, change_context: _combine_transactions(view, change_context, parts, call.body.title, done),
             lambda view, _: _all_met(view, parts, done),
         )
 
@@ -142,14 +142,14 @@ def _require_untouched_resource(view: ClusterView, request: ChangeRequest, chang
         changed.add(spec.id if spec is not None else "")
 
 
-def _route_of(known: Iterable[SingleRoute], request: ChangeRequest) -> tuple[SingleRoute | None, dict[str, str]]:
+def _route_of(known: Iterable[BatchableRoute], request: ChangeRequest) -> tuple[BatchableRoute | None, dict[str, str]]:
     for route in known:
         if route.method == request.method and (names := _match_path(route.path, request.path)) is not None:
             return route, names
     return None, {}
 
 
-def _require_roles(call: Call[SeveralChanges], routes: Iterable[SingleRoute | None]) -> None:
+def _require_roles(call: ApiCall[SeveralChanges], routes: Iterable[BatchableRoute | None]) -> None:
     """Raise Refused, listing each change that the caller may not make. Runs before any name lookup."""
     problems = list[Problem]()
     for number, route in enumerate(routes):
@@ -157,21 +157,21 @@ def _require_roles(call: Call[SeveralChanges], routes: Iterable[SingleRoute | No
             if route is not None:
                 require_role(call.caller, route.preview_role if call.is_preview else route.role)
         except Refused as refused:
-            problems += _at(number, refused.problems)
+            problems += _with_change_index(number, refused.problems)
     if problems:
         raise Refused(problems)
 
 
 async def _collect(
-    call: Call[SeveralChanges], route: SingleRoute | None, path: dict[str, str], request: ChangeRequest
-) -> list[_Part]:
+    call: ApiCall[SeveralChanges], route: BatchableRoute | None, path: dict[str, str], request: ChangeRequest
+) -> list[_BatchItem]:
     if route is None:
         raise Refused(
             [error("change_not_combinable", where="path", method=quoted(request.method), path=quoted(request.path))]
         )
     passed = {"reason", "preview", "ignore_agent"}.intersection(route.query)
     query = {name: value for name, value in call.query.items() if name in passed}
-    body = read_fields(request.body, route.input_type)
+    body = parse_fields(request.body, route.input_type)
     batched = _BatchedCall(call.context, call.caller, path, query, body, call.query_node)
     await route.handler(batched)
     group = next(iter(path.values()), "") if route.path.startswith("/v1/groups/") else ""
@@ -190,8 +190,8 @@ def _match_path(pattern: str, path: str) -> dict[str, str] | None:
     return {one.strip("{}"): unquote(other) for one, other in pairs if one.startswith("{")}
 
 
-def _combine(
-    view: ClusterView, change_context: ChangeContext, parts: list[_Part], title: str, done: list[ChangeResult]
+def _combine_transactions(
+    view: ClusterView, change_context: ChangeContext, parts: list[_BatchItem], title: str, done: list[ChangeResult]
 ) -> Transaction[ChangeResult]:
     """Combine the batch's commands into one transaction, and put the result of each into `done`."""
     combined, problems = TransactionBuilder(view.copy_with_writes(()), owns_view=True), list[Problem]()
@@ -206,10 +206,12 @@ def _combine(
             done.append(change.result)
         except Refused as refused:
             # After a rejected change, later ones may lack the object that it would have created.
-            problems += _at(number, (one for one in refused.problems if not problems or one.code not in _MISSING))
+            problems += _with_change_index(
+                number, (one for one in refused.problems if not problems or one.code not in _MISSING)
+            )
     if problems:
         raise Refused(problems)
-    first, name = done[0], title[:MAX_TITLE_CHARACTERS] or pluralize(len(parts), "change")
+    first, name = done[0], title[:MAX_BATCH_TITLE_CHARS] or pluralize(len(parts), "change")
     result = replace(
         first,
         name=name,
@@ -232,18 +234,18 @@ def _combine(
     )
 
 
-def _at(number: int, problems: Iterable[Problem]) -> list[Problem]:
+def _with_change_index(number: int, problems: Iterable[Problem]) -> list[Problem]:
     return [replace(one, where=f"changes.{number}.{one.where}".rstrip(".")) for one in problems]
 
 
-def _all_met(view: ClusterView, parts: list[_Part], done: list[ChangeResult]) -> Condition:
+def _all_met(view: ClusterView, parts: list[_BatchItem], done: list[ChangeResult]) -> Condition:
     """Return the condition that every change has taken effect.
 
     On a retried request, the results of the committed changes are no longer known. Group changes are then resolved by
     group name. Other changes are reported as pending.
     """
     if len(done) != len(parts):
-        parts = [part for part in parts if part.until not in {None, always_met}]
+        parts = [part for part in parts if part.until not in {None, until_committed}]
         groups = [find_group(view, part.group, []) for part in parts]
         done = [ChangeResult(id=group.id, name=group.name) for group in groups if group is not None]
     if len(done) != len(parts):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.api.call import Call, NoInput, always_met, one_change
+from quorate.api.call import ApiCall, NoInput, single_change_handler, until_committed
 from quorate.api.handlers.path_handlers import with_path_warning
 from quorate.control.cluster import certificate, fence_devices, users
 from quorate.control.cluster import properties as cluster
@@ -35,7 +35,7 @@ from quorate.schema.properties import PropertyList
 from quorate.schema.quorum import LossResponse, QuorumRequest
 
 
-async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
+async def who_am_i(call: ApiCall[NoInput]) -> views.WhoAmI:
     """Return the caller's name and role, and the addresses of the cluster."""
     role: Role = call.caller.role
     known, report = call.context.view.users.get(call.caller.key), call.context.report()
@@ -55,19 +55,19 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
     )
 
 
-@one_change
-async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
+@single_change_handler
+async def change_cluster(call: ApiCall[PropertyChange]) -> ChangeResponse:
     """Set cluster properties. If the virtual IP changes, `wait_s` waits until it is online."""
     has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)
     response = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
-        (lambda view, done: wait.until_core_group_online(done.operation)) if has_address else always_met,  # noqa: ARG005
+        (lambda view, done: wait.until_core_group_online(done.operation)) if has_address else until_committed,  # noqa: ARG005
     )
     given = ((find_common(CLUSTER_PROPERTIES, name), value) for name, value in call.body.properties.items())
     return await with_path_warning(response, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
 
 
-async def use_given_certificate(call: Call[CustomCertificate]) -> ChangeResponse:
+async def set_custom_certificate(call: ApiCall[CustomCertificate]) -> ChangeResponse:
     """Use a site-provided certificate for the cluster's virtual IP."""
     if not call.context.signer.key_matches(call.body.certificate, call.body.key):
         raise Refused([error("site_certificate_unusable", where="certificate")])
@@ -76,7 +76,7 @@ async def use_given_certificate(call: Call[CustomCertificate]) -> ChangeResponse
     )
 
 
-async def stop_cluster(call: Call[NoInput]) -> ChangeResponse:
+async def stop_cluster(call: ApiCall[NoInput]) -> ChangeResponse:
     """Stop every node of the cluster.
 
     With `wait_s`, the response comes when all nodes have left. If the responding node must exit earlier, the response
@@ -87,7 +87,7 @@ async def stop_cluster(call: Call[NoInput]) -> ChangeResponse:
     )
 
 
-async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
+async def destroy_cluster(call: ApiCall[DestroyRequest]) -> ChangeResponse:
     """Stop every node and destroy the cluster. With `wait_s`, the response comes when all nodes have left."""
 
     def destroy(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -104,13 +104,13 @@ def _with_nodes_still_up(context: Context, changed: ChangeResponse) -> ChangeRes
     )
 
 
-async def would_hold(call: Call[NoInput]) -> LossResponse:
+async def check_quorum_without_nodes(call: ApiCall[NoInput]) -> LossResponse:
     """Check whether quorum would survive losing the nodes in `without` (comma-separated). Nothing is changed."""
     names = tuple(call.query.get("without", "").split(","))
     return quorum.check_voter_loss(call.context, names)
 
 
-async def set_quorum(call: Call[QuorumRequest]) -> ChangeResponse:
+async def set_quorum(call: ApiCall[QuorumRequest]) -> ChangeResponse:
     """Change the quorum model while the cluster is running."""
     kind, path = quorum_setting.requested_storage(call.body)
     usable = path.startswith("/") or kind in LIGHT_KINDS
@@ -122,17 +122,17 @@ async def set_quorum(call: Call[QuorumRequest]) -> ChangeResponse:
     )
 
 
-async def list_incidents(call: Call[NoInput]) -> IncidentList:
+async def list_incidents(call: ApiCall[NoInput]) -> IncidentList:
     """List incidents (failures that moved groups), newest first."""
     return incidents.list_incidents(call.context, call.page, call.query.get("group", ""))
 
 
-async def list_availability(call: Call[NoInput]) -> AvailabilityList:
+async def list_availability(call: ApiCall[NoInput]) -> AvailabilityList:
     """Show each group's uptime in a month, and the causes of its downtime."""
     return await availability.list_availability(call.context, call.query.get("month"))
 
 
-async def list_properties(call: Call[NoInput]) -> PropertyList:
+async def list_properties(call: ApiCall[NoInput]) -> PropertyList:
     """List properties with their configured value, their effective value and its source.
 
     `kind` selects a kind of object, and `object` selects one object.
@@ -142,13 +142,13 @@ async def list_properties(call: Call[NoInput]) -> PropertyList:
     return properties.list_properties(context, kind, name, numerous)
 
 
-async def can_depend(call: Call[NoInput]) -> DependencyResponse:
+async def can_depend(call: ApiCall[NoInput]) -> DependencyResponse:
     """Check whether a resource can depend on the resource in `on`. Nothing is changed."""
     context, other = call.context, call.query.get("on", "")
     return dependency_changes.can_depend(context.view, call.name, other, call.change_context())
 
 
-async def remove_checkpoint(call: Call[NoInput]) -> ChangeResponse:
+async def remove_checkpoint(call: ApiCall[NoInput]) -> ChangeResponse:
     """Stop replicating a file or directory (a checkpoint) of a resource. `path` selects it."""
     path = call.query.get("path", "")
     return await call.run_change(
@@ -156,7 +156,7 @@ async def remove_checkpoint(call: Call[NoInput]) -> ChangeResponse:
     )
 
 
-async def create_device(call: Call[NewFenceDevice]) -> ChangeResponse:
+async def create_fence_device(call: ApiCall[NewFenceDevice]) -> ChangeResponse:
     """Create a fence device. The cluster uses it immediately."""
     installed = call.context.agents.has(call.body.agent)
     return await call.run_change(

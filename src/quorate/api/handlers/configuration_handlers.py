@@ -7,12 +7,12 @@ import contextlib
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorate.api.call import Call, Command, NoInput
+from quorate.api.call import ApiCall, Command, NoInput
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.handlers.preflight_handlers import (
     check_disks,
     check_properties,
-    check_unit,
+    check_systemd_unit,
     find_already_running,
 )
 from quorate.api.inputs import truncate_problems
@@ -37,13 +37,13 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
 from quorate.wire.configuration_file import FileContent, write_file
 
-MAX_PLANS: Final = 20
+MAX_PLAN_ATTEMPTS: Final = 20
 """Maximum attempts to plan a file whose objects are changed concurrently."""
 PLAN_LOCK_TIMEOUT_S: Final = 300.0
 """Timeout for the plan lock, which is held while another file is applied."""
 
 
-async def export_file(call: Call[NoInput]) -> ConfigurationText:
+async def export_configuration_file(call: ApiCall[NoInput]) -> ConfigurationText:
     """Export the cluster's configuration as an editable file.
 
     With `managed_by`, export only objects with that label.
@@ -65,17 +65,17 @@ async def export_file(call: Call[NoInput]) -> ConfigurationText:
     return ConfigurationText(as_of=as_of(context), text=write_file(found, comments))
 
 
-async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDifference:
+async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> ConfigurationDifference:
     """Return the differences between the cluster and a configuration file."""
     wanted, content = read_configuration(call.body.text)
     if content.problems:
-        raise Refused(_with_lines(content, content.problems))
+        raise Refused(_with_line_numbers(content, content.problems))
     objects, problems = compare_configuration(call.context.view, wanted, call.step_context())
-    shown = truncate_problems(_with_lines(content, problems))
+    shown = truncate_problems(_with_line_numbers(content, problems))
     return ConfigurationDifference(as_of=as_of(call.context), objects=objects, problems=shown)
 
 
-async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
+async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> ChangeResponse:
     """Apply a configuration file atomically, with one entry in the history."""
     if call.committed is not None:
         return await call.run_change(_use_once(Transaction((), (), call.committed.result)))
@@ -93,7 +93,7 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
                 current = find_resource(view, name, [])
                 values = {**dict.fromkeys(current.properties if current is not None else ()), **entry.properties}
                 violations[name] = [
-                    *await check_unit(call, new, violations[name]),
+                    *await check_systemd_unit(call, new, violations[name]),
                     *await check_properties(call, entry.type, values, current),
                     *(() if current else await check_disks(call, replace(new, properties=entry.properties))),
                 ]
@@ -105,7 +105,9 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     return await _plan_and_commit(call, given, content)
 
 
-async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> ChangeResponse:
+async def _plan_and_commit(
+    call: ApiCall[ConfigurationRequest], given: FileInput, content: FileContent
+) -> ChangeResponse:
     """Apply one configuration file at a time, because each commit invalidates all other plans."""
     try:
         async with asyncio.timeout(PLAN_LOCK_TIMEOUT_S):
@@ -115,13 +117,13 @@ async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, c
     with contextlib.ExitStack() as turn:
         turn.callback(call.context.plan_lock.release)
         call = replace(call, on_committed=turn.close)  # the next file does not wait until the groups are online
-        for _ in range(MAX_PLANS):
+        for _ in range(MAX_PLAN_ATTEMPTS):
             with contextlib.suppress(_PlanOutdated):
                 return await call.run_change(_use_once(await _plan(call, given, content)), _states_reached)
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
 
-async def _already_running(call: Call[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningOn]:
+async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningOn]:
     """Return where the file's new resources are already running, by `GROUP/NAME`.
 
     Groups that stay offline are skipped: an imported file is applied while the old cluster still runs them.
@@ -146,7 +148,9 @@ class _PlanOutdated(Exception):
     """Raised if the configuration changed before the plan was committed."""
 
 
-async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> Transaction[ChangeResult]:
+async def _plan(
+    call: ApiCall[ConfigurationRequest], given: FileInput, content: FileContent
+) -> Transaction[ChangeResult]:
     """Return the transaction that applies the file. Raise Refused with all problems.
 
     This takes seconds for hundreds of new groups, so a worker does it on a copy of the cache.
@@ -164,10 +168,10 @@ def _make_plan(
     try:
         change = apply_configuration(view, given, change_context)
     except Refused as refused:
-        raise Refused(_with_lines(content, (*content.problems, *refused.problems))) from refused
+        raise Refused(_with_line_numbers(content, (*content.problems, *refused.problems))) from refused
     if content.problems:
-        raise Refused(_with_lines(content, content.problems))
-    warnings = _with_lines(content, change.result.warnings)
+        raise Refused(_with_line_numbers(content, content.problems))
+    warnings = _with_line_numbers(content, change.result.warnings)
     return with_spec_order_guard(view, replace(change, result=replace(change.result, warnings=warnings)))
 
 
@@ -184,6 +188,6 @@ def _use_once(planned: Transaction[ChangeResult]) -> Command:
     return command
 
 
-def _with_lines(content: FileContent, problems: Iterable[Problem]) -> tuple[Problem, ...]:
+def _with_line_numbers(content: FileContent, problems: Iterable[Problem]) -> tuple[Problem, ...]:
     ordered = sorted(problems, key=lambda one: content.line(one.where))
     return tuple(replace(one, where=content.location(one.where)) for one in ordered)

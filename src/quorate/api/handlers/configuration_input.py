@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, TypeVar
 
-from quorate.api.inputs import read_fields
+from quorate.api.inputs import parse_fields
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.text.amounts import parse_amount
@@ -21,7 +21,7 @@ from quorate.schema.configuration import (
 )
 from quorate.wire.configuration_file import FileContent, read_file
 
-V = TypeVar("V", bound=Value)
+ValueT = TypeVar("V", bound=Value)
 
 
 def read_configuration(text: str) -> tuple[Configuration, FileContent]:
@@ -84,12 +84,12 @@ class _Reader:
                 self._expected(f"{path}.{name}", "settings, one on each line below its name")
         return found
 
-    def entries(self, kind: type[V], section: object, path: str) -> dict[str, V]:
+    def entries(self, kind: type[ValueT], section: object, path: str) -> dict[str, ValueT]:
         """Parse a section of the configuration file, and return its valid objects by name."""
         found = ((name, self.entry(kind, entry, place)) for name, entry, place in self.maps(section, path))
         return {name: entry for name, entry in found if entry is not None}
 
-    def entry(self, kind: type[V], entry: Mapping[str, Any], path: str) -> V | None:
+    def entry(self, kind: type[ValueT], entry: Mapping[str, Any], path: str) -> ValueT | None:
         """Parse one object of the configuration file. Record its problems and return None if it is invalid.
 
         If `kind` has a `settings` field, every key that is not one of its fields goes there.
@@ -104,7 +104,7 @@ class _Reader:
         if isinstance(fields.get("properties"), dict):
             fields["properties"] = self.settings(fields["properties"], f"{path}.properties")
         try:
-            return read_fields({name: value for name, value in fields.items() if value is not None}, kind)
+            return parse_fields({name: value for name, value in fields.items() if value is not None}, kind)
         except Refused as refused:
             self.problems += [replace(one, where=f"{path}.{one.where}".lstrip(".")) for one in refused.problems]
             return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from quorate.api.call import Call
+from quorate.api.call import ApiCall
 from quorate.control.groups.adoption import data_lineage, database_of
 from quorate.core.group_run.unmanaged import unmanaged_server_errors
 from quorate.core.view.reasons import node_name
@@ -14,7 +14,7 @@ from quorate.model.resources.database_jobs import DATA_DIRECTORY, JOB_VERB, Data
 from quorate.model.resources.node_values import values_on
 
 
-async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
+async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> DatabaseJob:
     """Start or poll a job on one node that backs up or restores a user's database, or lists its backups.
 
     A restore only creates a new data directory. The database uses it after a separate `adopt` request.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.api.call import Call
+from quorate.api.call import ApiCall
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes import drills
 from quorate.core.drills import drill_violations
@@ -13,7 +13,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import NewDrill
 
 
-async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
+async def start_drill(call: ApiCall[NewDrill]) -> ChangeResponse:
     """Inject a failure, provided that no group would stay offline.
 
     A preview shows the effects of the failure. Its warnings say why the drill would be refused now.
@@ -31,7 +31,7 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
     )
 
 
-async def _check_drill(call: Call[NewDrill]) -> list[Problem]:
+async def _check_drill(call: ApiCall[NewDrill]) -> list[Problem]:
     """Return the reasons against starting the drill now. Runs in a worker: the simulation takes a second."""
     context = call.context
     current, wall_s = context.view.copy_with_writes(()), context.wall_time_s()

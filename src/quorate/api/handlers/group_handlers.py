@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from quorate.api.call import Call, NoInput, always_met, one_change
+from quorate.api.call import ApiCall, NoInput, single_change_handler, until_committed
 from quorate.api.handlers.preflight_handlers import (
     check_disks,
     check_properties,
-    check_unit,
+    check_systemd_unit,
     find_already_running,
 )
 from quorate.control.cluster import registered_types
@@ -38,12 +38,12 @@ from quorate.schema.properties import SetPropertiesRequest
 from quorate.schema.resource_types import TypeCode, TypeList, TypeView
 from quorate.schema.resources import NewResource, ResourceChange
 
-DESTROY_WAIT_S = 15.0
+DESTROY_STOP_TIMEOUT_S = 15.0
 """Default timeout for stopping a group before it is destroyed, in seconds."""
 
 
-@one_change
-async def start_group(call: Call[NoInput]) -> ChangeResponse:
+@single_change_handler
+async def start_group(call: ApiCall[NoInput]) -> ChangeResponse:
     """Bring a group online and keep it online. With `to`, start it on that node."""
     ignore, now, to = call.flag("ignore_locked"), call.flag("now"), call.query.get("to")
     accept_loss = call.flag("accept_loss")
@@ -72,8 +72,8 @@ async def start_group(call: Call[NoInput]) -> ChangeResponse:
     )
 
 
-@one_change
-async def move_group(call: Call[MoveRequest]) -> ChangeResponse:
+@single_change_handler
+async def move_group(call: ApiCall[MoveRequest]) -> ChangeResponse:
     """Move a group to another node."""
     ignore, to = call.flag("ignore_locked"), call.body.to
     target = find_node(call.context.view, to, [], "to") if to else None
@@ -88,8 +88,8 @@ async def move_group(call: Call[MoveRequest]) -> ChangeResponse:
     )
 
 
-@one_change
-async def maintain_resource(call: Call[MaintenanceRequest]) -> ChangeResponse:
+@single_change_handler
+async def set_maintenance(call: ApiCall[MaintenanceRequest]) -> ChangeResponse:
     """Start or end maintenance of a resource. During maintenance, failed health checks are ignored."""
     on = call.body.on
     return await call.run_change(
@@ -98,14 +98,14 @@ async def maintain_resource(call: Call[MaintenanceRequest]) -> ChangeResponse:
     )
 
 
-async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
+async def destroy_group(call: ApiCall[NoInput]) -> ChangeResponse:
     """Stop a group, then delete it with its resources.
 
     If the group does not stop in time, nothing is deleted.
     """
     if call.committed is not None:
         return _destroyed(call.committed.result)
-    timeout_s = call.wait_s if call.wait_s is not None else DESTROY_WAIT_S
+    timeout_s = call.wait_s if call.wait_s is not None else DESTROY_STOP_TIMEOUT_S
     ignore = call.flag("ignore_locked")
 
     def take_offline(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -125,7 +125,7 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
     return await _delete(call, done.id)
 
 
-async def _delete(call: Call[NoInput], group: str) -> ChangeResponse:
+async def _delete(call: ApiCall[NoInput], group: str) -> ChangeResponse:
     deleted = await execute(
         call.context,
         lambda view, change_context: groups.delete_group(view, group, change_context, with_resources=True),
@@ -138,8 +138,8 @@ def _destroyed(done: ChangeResult) -> ChangeResponse:
     return ChangeResponse(id=done.id, name=done.name, changed=True, outcome="done", warnings=done.warnings)
 
 
-@one_change
-async def create_resource(call: Call[NewResource]) -> ChangeResponse:
+@single_change_handler
+async def create_resource(call: ApiCall[NewResource]) -> ChangeResponse:
     """Create a resource in a group."""
     types, new = call.context.types, call.body
     await in_thread(types.why_unusable, new.type)  # reloads the type
@@ -148,7 +148,7 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
         violations = await in_thread(
             resource_definition.validate_with_type, types, new.name, new.type, new.properties, None, new.secrets
         )
-        violations = await check_unit(call, preflight_request(new), violations)
+        violations = await check_systemd_unit(call, preflight_request(new), violations)
         violations = [*violations, *await check_properties(call, new.type, new.properties, None)]
         violations = [*violations, *await check_disks(call, preflight_request(new))]
     running = await find_already_running(call, preflight_request(new))
@@ -156,12 +156,12 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
         lambda view, change_context: resource_definition.create_resource(
             view, new, change_context, violations=violations, running_on=running
         ),
-        always_met,
+        until_committed,
     )
 
 
-@one_change
-async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
+@single_change_handler
+async def change_resource(call: ApiCall[ResourceChange]) -> ChangeResponse:
     """Change a resource's properties, dependencies or possible owners. A new health check is run immediately."""
     view, violations = call.context.view, list[Problem]()
     current = find_resource(view, call.name, [])
@@ -176,7 +176,7 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
         lambda view, change_context: resource_definition.change_resource(
             view, call.name, call.body, change_context, violations=violations
         ),
-        always_met,
+        until_committed,
     )
     now = call.context.view.resources.get(response.id)
     if now is None or check_id_of(now.record) == check_before:
@@ -185,8 +185,8 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
     return replace(response, warnings=(*response.warnings, *found))
 
 
-@one_change
-async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
+@single_change_handler
+async def set_properties(call: ApiCall[SetPropertiesRequest]) -> ChangeResponse:
     """Set properties of several objects atomically."""
     violations = dict[str, list[Problem]]()
     if not call.flag("ignore_agent"):
@@ -198,18 +198,18 @@ async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
     )
 
 
-async def list_types(call: Call[NoInput]) -> TypeList:
+async def list_types(call: ApiCall[NoInput]) -> TypeList:
     """List this node's resource types. With `text`, list every type whose name contains it."""
     view, types = call.context.view, call.context.types
     return await in_thread(resource_types.list_types, view, types, call.query.get("text", ""))
 
 
-async def show_type(call: Call[NoInput]) -> TypeView:
+async def show_type(call: ApiCall[NoInput]) -> TypeView:
     """Show the properties of one of this node's resource types."""
     return await in_thread(resource_types.show_type, call.context.view, call.context.types, call.name)
 
 
-async def register_type(call: Call[TypeCode]) -> ChangeResponse:
+async def register_type(call: ApiCall[TypeCode]) -> ChangeResponse:
     """Register a resource type for all nodes, or replace its code. The code runs as root on every node."""
     name, types = call.name, call.context.types
 

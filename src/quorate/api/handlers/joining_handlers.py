@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.api.call import Call, NoInput
+from quorate.api.call import ApiCall, NoInput
 from quorate.control.cluster.replace_keys import key_rotation_outcome
 from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, execute, execute_with_snapshot, new_change_context
@@ -29,15 +29,15 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.tokens import NewToken, TokenRequest
 from quorate.wire.join_token import SECRET_BYTES
 
-KEYS_TIMEOUT_S: Final = 15.0
+KEY_ROTATION_TIMEOUT_S: Final = 15.0
 """Timeout for a rotation of the shared keys to finish, in seconds."""
 
 
-async def create_token(call: Call[TokenRequest]) -> NewToken:
+async def create_token(call: ApiCall[TokenRequest]) -> NewToken:
     """Create a single-use token that lets one machine join the cluster."""
     context = call.context
     # A token contains the CA's fingerprint, so it would be useless if the CA is about to be replaced.
-    if await wait_for(context, key_rotation_outcome, KEYS_TIMEOUT_S) != "done":
+    if await wait_for(context, key_rotation_outcome, KEY_ROTATION_TIMEOUT_S) != "done":
         raise TemporarilyRefused(Refused([error("token_must_wait", where="cluster")]))
     secret, fingerprint = context.entropy(SECRET_BYTES), context.signer.fingerprint()
 
@@ -49,7 +49,7 @@ async def create_token(call: Call[TokenRequest]) -> NewToken:
     return await execute(context, command, call.change_context())
 
 
-async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
+async def revoke_token(call: ApiCall[NoInput]) -> ChangeResponse:
     """Revoke a join token. The path contains the token's id or a prefix of it."""
     if call.committed is not None:
         done = call.committed.result
@@ -64,7 +64,7 @@ async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
     return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome="accepted")
 
 
-async def join(call: Call[EnrolmentRequest]) -> EnrolmentResponse:
+async def join_as_node(call: ApiCall[EnrolmentRequest]) -> EnrolmentResponse:
     """Join a machine as a node. The request needs a token, but no client certificate."""
     context = call.context
     key = enrolment.token_key(call.body.secret)
@@ -85,7 +85,7 @@ async def join(call: Call[EnrolmentRequest]) -> EnrolmentResponse:
     )
 
 
-async def join_as_witness(call: Call[WitnessRequest]) -> WitnessResponse:
+async def join_as_witness(call: ApiCall[WitnessRequest]) -> WitnessResponse:
     """Join a machine as a witness host. The request needs a token, but no client certificate."""
     context = call.context
     key = enrolment.token_key(call.body.secret)
@@ -111,7 +111,7 @@ async def join_as_witness(call: Call[WitnessRequest]) -> WitnessResponse:
     )
 
 
-async def renew_witness_keys(call: Call[WitnessKeysRequest]) -> WitnessKeys:
+async def renew_witness_keys(call: ApiCall[WitnessKeysRequest]) -> WitnessKeys:
     """Issue a witness host a certificate signed with the current keys. The host is identified by its public key."""
     context, request = call.context, call.body.certificate_request
     key_hash = context.signer.request_key_hash(request)
@@ -125,7 +125,7 @@ async def renew_witness_keys(call: Call[WitnessKeysRequest]) -> WitnessKeys:
     return WitnessKeys(key_progress=key_progress, certificate=certificate, authorities=authorities, under_way=under_way)
 
 
-async def compare_witness_log(call: Call[WitnessLog]) -> WitnessLog:
+async def compare_witness_log(call: ApiCall[WitnessLog]) -> WitnessLog:
     """Return the newest Raft log position that this node has recorded for a witness host's etcd member.
 
     This works without the cluster database, which may need that member's vote.

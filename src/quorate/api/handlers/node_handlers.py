@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from quorate.api.call import Call, NoInput, node_of
+from quorate.api.call import ApiCall, NoInput, changed_node_number
 from quorate.control.cluster import replace_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
@@ -27,7 +27,7 @@ from quorate.schema.networks import NodePaths, PathMatrix
 from quorate.schema.nodes import ConfirmOffRequest, EvictRequest
 
 
-async def shared_keys(call: Call[NoInput]) -> KeysResponse:
+async def get_shared_keys(call: ApiCall[NoInput]) -> KeysResponse:
     """Return the cluster's shared keys to a node that was down when they were rotated.
 
     An evicted node gets no keys, only the notice that it was evicted.
@@ -37,7 +37,7 @@ async def shared_keys(call: Call[NoInput]) -> KeysResponse:
     return KeysResponse(evicted=replacing_keys.find_evicted_node(call.context.view, call.caller.key))
 
 
-async def stop_node(call: Call[NoInput]) -> ChangeResponse:
+async def stop_node(call: ApiCall[NoInput]) -> ChangeResponse:
     """Stop a node: its groups move away, then it leaves the cluster.
 
     The request is forwarded to the target node, which responds before it has stopped. If the caller sent the request to
@@ -57,7 +57,7 @@ async def stop_node(call: Call[NoInput]) -> ChangeResponse:
     return changed
 
 
-async def restart_node(call: Call[NoInput]) -> ChangeResponse:
+async def restart_node(call: ApiCall[NoInput]) -> ChangeResponse:
     """Restart a node. The node responds before it has stopped."""
     changed = await call.run_change(
         lambda view, change_context: nodes.restart_node(view, call.name, change_context), None
@@ -66,17 +66,17 @@ async def restart_node(call: Call[NoInput]) -> ChangeResponse:
     return changed
 
 
-async def confirm_off(call: Call[ConfirmOffRequest]) -> ChangeResponse:
+async def confirm_powered_off(call: ApiCall[ConfirmOffRequest]) -> ChangeResponse:
     """Confirm that an unreachable node is powered off. Other nodes take over its groups immediately."""
     report = call.context.report()
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
     return await call.run_change(
         lambda view, change_context: confirming.confirm_off(view, call.name, call.body, heard, change_context),
-        lambda view, done: wait.until_node_stopped(node_of(view, done)),
+        lambda view, done: wait.until_node_stopped(changed_node_number(view, done)),
     )
 
 
-async def fence_node(call: Call[NoInput]) -> ChangeResponse:
+async def fence_node(call: ApiCall[NoInput]) -> ChangeResponse:
     """Power off a node with its fence devices. Its groups fail over as after a power loss."""
     context = call.context
     node = require(find_node, context.view, call.name)
@@ -90,7 +90,7 @@ async def fence_node(call: Call[NoInput]) -> ChangeResponse:
     return replace(recorded, outcome="failed" if problems else "done", problems=problems)
 
 
-async def evict_node(call: Call[EvictRequest]) -> ChangeResponse:
+async def evict_node(call: ApiCall[EvictRequest]) -> ChangeResponse:
     """Remove a node from the cluster permanently.
 
     If the request goes to the evicted node itself, it responds before it is removed. Any other node can wait for the
@@ -104,15 +104,15 @@ async def evict_node(call: Call[EvictRequest]) -> ChangeResponse:
 
 
 def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.Condition:
-    return wait.until_node_evicted(node_of(view, done))
+    return wait.until_node_evicted(changed_node_number(view, done))
 
 
-async def node_paths(call: Call[NoInput]) -> NodePaths:
+async def list_node_paths(call: ApiCall[NoInput]) -> NodePaths:
     """Return from which nodes this node receives heartbeats on each network, with latency and packet loss."""
     return path_views.node_paths(call.context)
 
 
-async def list_paths(call: Call[NoInput]) -> PathMatrix:
+async def list_paths(call: ApiCall[NoInput]) -> PathMatrix:
     """Return the heartbeat connectivity between all nodes on each network, with latency and packet loss.
 
     Every node that is up is queried.

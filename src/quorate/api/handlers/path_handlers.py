@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from quorate.api.call import Call, always_met, one_change
+from quorate.api.call import ApiCall, single_change_handler, until_committed
 from quorate.control.cluster import alert_receivers
 from quorate.files.path_uses import CHANGE_TIMEOUT_S, REFUSED, path_refusal
 from quorate.model.base import replace
@@ -16,7 +16,7 @@ from quorate.runtime.disk_work import DiskExecutor
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import ChangeResponse
 
-ALERT_COMMAND: Final = PropertyDefinition(
+ALERT_COMMAND_PROPERTY: Final = PropertyDefinition(
     name="the command", kind=PropertyKind.STRING, path_use=PathUse.PROGRAM, words="program that gets alerts"
 )
 
@@ -31,25 +31,27 @@ async def with_path_warning(
     )
 
 
-@one_change
-async def create_receiver(call: Call[NewAlertReceiver]) -> ChangeResponse:
+@single_change_handler
+async def create_alert_receiver(call: ApiCall[NewAlertReceiver]) -> ChangeResponse:
     """Create an alert receiver. It gets all alerts that are raised from now on."""
     new = call.body
     response = await call.run_change(
-        lambda view, context: alert_receivers.create_receiver(view, new, context), always_met
+        lambda view, context: alert_receivers.create_receiver(view, new, context), until_committed
     )
-    return await with_path_warning(response, (ALERT_COMMAND,), {ALERT_COMMAND.name: new.target, "user": new.user})
+    return await with_path_warning(
+        response, (ALERT_COMMAND_PROPERTY,), {ALERT_COMMAND_PROPERTY.name: new.target, "user": new.user}
+    )
 
 
-@one_change
-async def change_receiver(call: Call[AlertReceiverChange]) -> ChangeResponse:
+@single_change_handler
+async def change_alert_receiver(call: ApiCall[AlertReceiverChange]) -> ChangeResponse:
     """Change the settings of an alert receiver. Stored secrets that are no longer used are deleted."""
     given = call.body
     response = await call.run_change(
-        lambda view, context: alert_receivers.change_receiver(view, call.name, given, context), always_met
+        lambda view, context: alert_receivers.change_receiver(view, call.name, given, context), until_committed
     )
     known = call.context.view.alert_receivers.get(response.name.casefold())
     if known is None:
         return response
-    values = {ALERT_COMMAND.name: given.target or known.record.target, "user": given.user or known.record.user}
-    return await with_path_warning(response, (ALERT_COMMAND,), values)
+    values = {ALERT_COMMAND_PROPERTY.name: given.target or known.record.target, "user": given.user or known.record.user}
+    return await with_path_warning(response, (ALERT_COMMAND_PROPERTY,), values)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Coroutine, Mapping, Sequence
 from typing import Any, Final
 
-from quorate.api.call import Call
+from quorate.api.call import ApiCall
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.already_running import RunningOn
 from quorate.control.groups.replicated_disks import disks_by_device
@@ -29,13 +29,13 @@ from quorate.schema.can_run import CanRunRequest, CanRunResponse
 
 FIRST_RESPONSE_TIMEOUT_S: Final = 2.0
 """Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""
-OTHERS_TIMEOUT_S: Final = 1.0
+REMAINING_RESPONSES_TIMEOUT_S: Final = 1.0
 """How long to wait for the other nodes after the first response, in seconds."""
-ATTEMPTS: Final = 3
+MAX_PREFLIGHT_ATTEMPTS: Final = 3
 """How many times a change queries a node that times out."""
 
 
-async def can_run(call: Call[CanRunRequest]) -> CanRunResponse:
+async def run_preflight(call: ApiCall[CanRunRequest]) -> CanRunResponse:
     """Check whether the possible owners could run a resource that does not exist yet.
 
     Nothing is changed. Only nodes that are up are queried.
@@ -47,7 +47,7 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunResponse:
 
 
 async def check_properties(
-    call: Call[Any], type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
+    call: ApiCall[Any], type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> list[Problem]:
     """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
@@ -60,7 +60,7 @@ async def check_properties(
     return preflight_problems(view, manifest, responses, is_new=current is None)
 
 
-async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
+async def check_disks(call: ApiCall[Any], new: CanRunRequest) -> list[Problem]:
     """Run the preflight checks of a new replicated disk, whose first start writes to disks. Return errors."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
@@ -78,7 +78,7 @@ async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
 
 
 async def _query_nodes(
-    call: Call[Any], preflight: PreflightRequest, nodes: Sequence[NodeSpec]
+    call: ApiCall[Any], preflight: PreflightRequest, nodes: Sequence[NodeSpec]
 ) -> dict[int, PreflightResult | None]:
     context = call.context
 
@@ -95,12 +95,14 @@ async def _query_nodes(
     timeouts_s = (
         (LONG_PREFLIGHT_TIMEOUT_S, LONG_PREFLIGHT_TIMEOUT_S)
         if preflight.is_patient
-        else (FIRST_RESPONSE_TIMEOUT_S, OTHERS_TIMEOUT_S)
+        else (FIRST_RESPONSE_TIMEOUT_S, REMAINING_RESPONSES_TIMEOUT_S)
     )
     return await _gather_responses({node.node: query(node) for node in nodes}, *timeouts_s)
 
 
-async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[Problem] = ()) -> Sequence[Problem]:
+async def check_systemd_unit(
+    call: ApiCall[Any], new: CanRunRequest, violations: Sequence[Problem] = ()
+) -> Sequence[Problem]:
     """Return an error if no possible owner has the new resource's systemd unit, otherwise `violations`.
 
     `violations` are this node's validation results. Other nodes are queried only if it has warnings, or if the possible
@@ -110,7 +112,7 @@ async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[P
     if not unit or has_errors(violations) or not (violations or new.possible_owners):
         return violations
     try:
-        response = await can_run(replace(call, body=new))
+        response = await run_preflight(replace(call, body=new))
     except Refused:  # the change itself reports the invalid request
         return violations
     nowhere = {one.code: one.what for one in response.checks if not one.passed_on and not response.silent}
@@ -121,15 +123,15 @@ async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[P
     return violations
 
 
-async def find_already_running(call: Call[Any], new: CanRunRequest) -> RunningOn:
+async def find_already_running(call: ApiCall[Any], new: CanRunRequest) -> RunningOn:
     """Return the nodes on which a new resource's service already runs, if its type forbids two instances."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
         return RunningOn()
     found_on, silent = set[str](), None
-    for _ in range(ATTEMPTS):
+    for _ in range(MAX_PREFLIGHT_ATTEMPTS):
         try:
-            response = await can_run(replace(call, body=replace(new, possible_owners=())))
+            response = await run_preflight(replace(call, body=replace(new, possible_owners=())))
         except Refused:  # the change itself reports the invalid request
             return RunningOn()
         found_on.update(node for one in response.checks if one.code == NOT_RUNNING for node in one.failed_on)
@@ -160,7 +162,7 @@ async def _gather_responses(
             task.cancel()
 
 
-async def node_can_run(call: Call[PreflightRequest]) -> PreflightResult:
+async def run_node_preflight(call: ApiCall[PreflightRequest]) -> PreflightResult:
     """Check whether one node could run a resource that does not exist yet. Nothing is changed."""
     context = call.context
     name = node_name(context.view, context.node)

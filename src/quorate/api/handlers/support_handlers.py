@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.api.call import Call, NoInput
-from quorate.api.inputs import read_limit
+from quorate.api.call import ApiCall, NoInput
+from quorate.api.inputs import parse_limit_parameter
 from quorate.control.cluster import alert_receivers
 from quorate.control.execution.lookup import find_instance_resource, parse_uint, require
 from quorate.model.base import CorruptData, decode, encode, replace
@@ -16,36 +16,36 @@ from quorate.model.resources.clones import instance_node, stored_id
 from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
-DEFAULT_LINES: Final = 30
-LOG_TIMEOUT_S: Final = 6.0
+DEFAULT_LOG_LINES: Final = 30
+REMOTE_LOG_TIMEOUT_S: Final = 6.0
 """Timeout for another node's log lines. That node may have to start its worker process first."""
-OWN_LOG_TIMEOUT_S: Final = 15.0
+LOCAL_LOG_TIMEOUT_S: Final = 15.0
 """Timeout for this node's log lines. Clients time out after 20 s."""
 
 
-async def describe_machine(call: Call[NoInput]) -> MachineDescription:
+async def describe_machine(call: ApiCall[NoInput]) -> MachineDescription:
     """Return details of a node's machine, and the names of its logs."""
     return await call.context.describe_machine()
 
 
-async def read_log(call: Call[LogRequest]) -> LogPart:
+async def read_log(call: ApiCall[LogRequest]) -> LogPart:
     """Return part of a node's log. Nothing is changed."""
     return await call.context.read_log(call.body)
 
 
-async def read_resource_log(call: Call[ResourceLogRequest]) -> ResourceLog:
+async def read_resource_log(call: ApiCall[ResourceLogRequest]) -> ResourceLog:
     """Return a resource's newest log lines from one node. Nothing is changed."""
     return await call.context.read_resource_log(call.body)
 
 
-async def resource_log(call: Call[NoInput]) -> ResourceLog:
+async def collect_resource_log(call: ApiCall[NoInput]) -> ResourceLog:
     """Return a resource's newest log lines from all nodes that are up.
 
     `after` is the cursor from an earlier response. It holds one timestamp per node, because clocks can differ.
     """
     context, view = call.context, call.context.view
     named = require(find_instance_resource, view, call.name).id
-    resource, limit = stored_id(named), read_limit(call.query.get("limit")) or DEFAULT_LINES
+    resource, limit = stored_id(named), parse_limit_parameter(call.query.get("limit")) or DEFAULT_LOG_LINES
     pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
     after_us = {parse_uint(node): parse_uint(at_us) or 0 for node, _, at_us in pairs}
 
@@ -53,13 +53,15 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
         request = ResourceLogRequest(resource=resource, limit=limit, after_us=after_us.get(node.node, 0))
         if node.node == context.node:
             try:
-                async with asyncio.timeout(OWN_LOG_TIMEOUT_S):
+                async with asyncio.timeout(LOCAL_LOG_TIMEOUT_S):
                     return await context.read_resource_log(request)
             except (Refused, TimeoutError):
                 return None  # the lines of the other nodes are still useful
         if node.node not in view.authority.up():
             return None
-        response = await call.query_node(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_TIMEOUT_S)
+        response = await call.query_node(
+            node, f"/v1/nodes/{node.node}/resource-log", encode(request), REMOTE_LOG_TIMEOUT_S
+        )
         try:
             return decode(response, ResourceLog, node.name) if response is not None else None
         except CorruptData:
@@ -76,6 +78,6 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
     )
 
 
-async def check_receiver(call: Call[NoInput]) -> AlertTest:
+async def send_test_alert(call: ApiCall[NoInput]) -> AlertTest:
     """Send a test message to an alert receiver, from the node that handles the request."""
     return await alert_receivers.check_receiver(call.context, call.name)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import contextlib
 import secrets
 
-from quorate.api.call import Call, NoInput
-from quorate.api.sign_in import SECRET_BYTES, hash_new_password
+from quorate.api.call import ApiCall, NoInput
+from quorate.api.sign_in import TOKEN_BYTES, hash_new_password
 from quorate.control.cluster import sessions, users
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknown, TemporarilyRefused, execute
@@ -25,7 +25,7 @@ from quorate.schema.users import (
 )
 
 
-async def issue_certificate(call: Call[UserCertificateRequest]) -> IssuedCertificate:
+async def issue_certificate(call: ApiCall[UserCertificateRequest]) -> IssuedCertificate:
     """Issue a client certificate that lets a user access the API."""
     request = call.body.certificate_request
     key_hash = call.context.signer.request_key_hash(request)
@@ -37,7 +37,7 @@ async def issue_certificate(call: Call[UserCertificateRequest]) -> IssuedCertifi
     return _sign_certificate(call.context, record, request)
 
 
-async def renew_own_certificate(call: Call[CertificateRenewalRequest]) -> IssuedCertificate:
+async def renew_own_certificate(call: ApiCall[CertificateRenewalRequest]) -> IssuedCertificate:
     """Renew the caller's own certificate. The caller's key stays the same."""
     request = call.body.certificate_request
     key_hash = call.context.signer.request_key_hash(request)
@@ -49,7 +49,7 @@ async def renew_own_certificate(call: Call[CertificateRenewalRequest]) -> Issued
     return _sign_certificate(call.context, record, request)
 
 
-async def set_password(call: Call[PasswordRequest]) -> ChangeResponse:
+async def set_password(call: ApiCall[PasswordRequest]) -> ChangeResponse:
     """Set a user's password and role for the console."""
     hashed_password = await hash_new_password(call.body.password)
     return await call.run_change(
@@ -59,7 +59,7 @@ async def set_password(call: Call[PasswordRequest]) -> ChangeResponse:
     )
 
 
-async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
+async def revoke_user(call: ApiCall[NoInput]) -> ChangeResponse:
     """Revoke a user's certificates, password, sessions and unused join tokens."""
     name = call.name
     response = await call.run_change(lambda view, change_context: users.revoke_user(view, name, change_context), None)
@@ -75,9 +75,9 @@ async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
     raise ChangeOutcomeUnknown(Refused([error("revocation_unfinished", where=f"user.{name}", user=response.name)]))
 
 
-async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkResponse:
+async def create_sign_in_link(call: ApiCall[NoInput]) -> SignInLinkResponse:
     """Create a single-use link that signs the caller in to the console."""
-    code = secrets.token_urlsafe(SECRET_BYTES)
+    code = secrets.token_urlsafe(TOKEN_BYTES)
     own = sessions.token_hash(code)
     await execute(
         call.context,

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
-from quorate.api.call import Call, NoInput
+from quorate.api.call import ApiCall, NoInput
 from quorate.api.handlers.node_handlers import list_paths
 from quorate.control.execution.read_context import run_in_thread
 from quorate.control.queries.paths import peers_up
@@ -25,12 +25,12 @@ REMOTE_ETCD_WAIT_S = 1.0
 """The same wait on other nodes. Their whole response must arrive within `app.NODE_QUERY_TIMEOUT_S`."""
 
 
-async def node_facts(call: Call[NoInput]) -> MachineFacts:
+async def get_machine_facts(call: ApiCall[NoInput]) -> MachineFacts:
     """Return facts about a node's machine: software, clock, host names and addresses."""
     return await call.context.machine_facts(REMOTE_ETCD_WAIT_S)
 
 
-async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
+async def validate_cluster(call: ApiCall[NoInput]) -> ValidationReport:
     """Validate the cluster's machines, their networks and the configuration.
 
     Every node that is up is queried. No group is disrupted.
@@ -59,7 +59,7 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
     )
 
 
-async def check_joining(call: Call[JoiningCheck]) -> JoiningResponse:
+async def validate_joining_machines(call: ApiCall[JoiningCheck]) -> JoiningResponse:
     """Check whether machines could join the cluster, and have all nodes send probe packets to them.
 
     Nothing is changed. `quorate validate --join` measures the opposite direction.
@@ -87,6 +87,6 @@ async def check_joining(call: Call[JoiningCheck]) -> JoiningResponse:
     return JoiningResponse(refusals=refusals, sent=sent)
 
 
-async def send_probes(call: Call[ProbePlan]) -> SentProbes:
+async def send_probes(call: ApiCall[ProbePlan]) -> SentProbes:
     """Send probe packets from one node to machines that want to join."""
     return await call.context.send_probes(call.body)

@@ -19,7 +19,7 @@ from typing import Final
 from quorate.api.listeners.identity import peer_uid
 from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
-    abort,
+    abort_connection,
     serve_tls,
     stop_listening,
     stream_protocol_factory,
@@ -30,15 +30,15 @@ from quorate.wire.console_connection import connection_name
 
 MAX_CONNECTIONS: Final = 500
 """Maximum concurrent browser connections on this node."""
-MAX_PER_ADDRESS: Final = 60
+MAX_CONNECTIONS_PER_ADDRESS: Final = 60
 """Maximum connections from one address, which several users may share.
 
 Above the limit, the longest-idle connection is closed. An open page gets a keepalive every second, so clients that
 merely open connections lose theirs first."""
-CHUNK_BYTES: Final = 65_536
-START_TIMEOUT_S: Final = 15.0
+RELAY_CHUNK_BYTES: Final = 65_536
+CONSOLE_START_TIMEOUT_S: Final = 15.0
 """How long a browser waits for the console to start, in seconds."""
-START_CHECK_INTERVAL_S: Final = 0.05
+CONSOLE_START_POLL_S: Final = 0.05
 
 
 class _ProxiedConnection(MutableState, eq=False):
@@ -67,10 +67,10 @@ class ConsoleProxy:
 
     async def listen(self, endpoint: tuple[str, int], certificate: Path, key: Path) -> None:
         """Listen on an endpoint with this certificate, or replace its certificate. Raises OSError."""
-        self._certificates[endpoint] = _context(certificate, key)
+        self._certificates[endpoint] = _browser_tls_context(certificate, key)
         if endpoint in self._servers:
             return
-        context = _context(certificate, key)
+        context = _browser_tls_context(certificate, key)
 
         def use_newest(connection: ssl.SSLObject, _name: str | None, _previous: ssl.SSLContext) -> None:
             connection.context = self._certificates[endpoint]
@@ -95,7 +95,7 @@ class ConsoleProxy:
         self._connections.add(task)
         console: asyncio.StreamWriter | None = None
         address, port, *_ = writer.get_extra_info("peername") or ("", 0)
-        self._make_room(address)
+        self._close_idlest_if_full(address)
         proxied = _ProxiedConnection(address, writer, asyncio.get_running_loop().time())
         self._proxied.add(proxied)
         try:
@@ -109,17 +109,23 @@ class ConsoleProxy:
             self._connections.discard(task)
             self._proxied.discard(proxied)
             for one in filter(None, (writer, console)):
-                abort(one)
+                abort_connection(one)
             if (problem := reader.exception()) is not None:
                 problem.__traceback__ = None  # it references the reader and keeps its buffer alive
 
-    def _make_room(self, address: str) -> None:
+    def _close_idlest_if_full(self, address: str) -> None:
         same = [one for one in self._proxied if one.address == address]
-        crowd = same if len(same) >= MAX_PER_ADDRESS else self._proxied if len(self._proxied) >= MAX_CONNECTIONS else ()
+        crowd = (
+            same
+            if len(same) >= MAX_CONNECTIONS_PER_ADDRESS
+            else self._proxied
+            if len(self._proxied) >= MAX_CONNECTIONS
+            else ()
+        )
         if crowd:
             oldest = min(crowd, key=lambda one: one.active_s)
             self._proxied.discard(oldest)
-            abort(oldest.browser)
+            abort_connection(oldest.browser)
 
     async def _connect(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         deadline_s = None
@@ -130,14 +136,14 @@ class ConsoleProxy:
                 now_s = asyncio.get_running_loop().time()
                 if deadline_s is None:
                     self._start_console()
-                    deadline_s = now_s + START_TIMEOUT_S
+                    deadline_s = now_s + CONSOLE_START_TIMEOUT_S
                 elif now_s >= deadline_s:
                     self.start_has_failed = True
                     raise
             else:
                 self.start_has_failed = False
                 return streams
-            await asyncio.sleep(START_CHECK_INTERVAL_S)
+            await asyncio.sleep(CONSOLE_START_POLL_S)
 
     async def _connect_once(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connect to the console. The socket's name encodes the browser's address."""
@@ -155,7 +161,7 @@ class ConsoleProxy:
 
 
 async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, proxied: _ProxiedConnection) -> None:
-    while data := await source.read(CHUNK_BYTES):
+    while data := await source.read(RELAY_CHUNK_BYTES):
         proxied.active_s = asyncio.get_running_loop().time()
         target.write(data)
         await target.drain()
@@ -166,7 +172,7 @@ async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, prox
             target.close()
 
 
-def _context(certificate: Path, key: Path) -> ssl.SSLContext:
+def _browser_tls_context(certificate: Path, key: Path) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(certificate, key)

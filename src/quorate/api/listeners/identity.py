@@ -1,6 +1,6 @@
 """Authenticates the caller once per connection, when it is opened.
 
-uvicorn exposes neither the client certificate nor the peer of a Unix socket to the application. So `CallerProtocol`
+uvicorn exposes neither the client certificate nor the peer of a Unix socket to the application. So `AuthenticatingProtocol`
 stores the caller in the connection state, which every request on the connection carries. `control.execution.access`
 does the authorization.
 """
@@ -47,7 +47,7 @@ class TlsPaths(LocalValue):
         return TlsPaths(pki / "api.pem", pki / "api.key", pki / "node-ca.pem", pki / "user-ca.pem")
 
 
-def server_context(paths: TlsPaths) -> ssl.SSLContext:
+def server_tls_context(paths: TlsPaths) -> ssl.SSLContext:
     """Return the TLS context for mutual TLS.
 
     The client certificate is optional, because a joining machine has none. Only the routes for such machines accept
@@ -69,7 +69,7 @@ def peer_uid(connection: socket.socket) -> int:
     return int(user_id)
 
 
-class CallerProtocol(RequestTimeoutProtocol):
+class AuthenticatingProtocol(RequestTimeoutProtocol):
     """Serves the HTTP requests of one connection, and authenticates its caller."""
 
     caller_with_key: Callable[[str], Caller] | None = None
@@ -117,7 +117,9 @@ class CallerProtocol(RequestTimeoutProtocol):
         """Close the user's oldest connection if there are too many. Nodes have no limit."""
         if self.caller.is_node:
             return
-        same = [each for each in self.connections if isinstance(each, CallerProtocol) and each.caller == self.caller]
+        same = [
+            each for each in self.connections if isinstance(each, AuthenticatingProtocol) and each.caller == self.caller
+        ]
         if len(same) > MAX_CONNECTIONS_PER_USER:
             min(same, key=lambda each: each.connected_s).transport.abort()
 

@@ -22,7 +22,7 @@ from uvicorn.server import ServerState
 
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
-from quorate.api.listeners.identity import CallerProtocol, TlsPaths, server_context
+from quorate.api.listeners.identity import AuthenticatingProtocol, TlsPaths, server_tls_context
 from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
     serve_tls,
@@ -34,11 +34,11 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
 from quorate.runtime.tasks import start_supervised, start_task
 
-BACKLOG: Final = 128
-STOP_TIMEOUT_S: Final = 2.0
+LISTEN_BACKLOG: Final = 128
+SHUTDOWN_GRACE_S: Final = 2.0
 """Grace period for unfinished requests when the daemon stops, in seconds."""
 
-LISTEN_RETRY_S: Final = 5.0
+LISTEN_RETRY_INTERVAL_S: Final = 5.0
 """Retry interval for listening on a port that is in use, in seconds."""
 
 MAX_CONCURRENCY: Final = 256
@@ -91,7 +91,7 @@ class ApiServer:
         app = build_app(context, self._forwarder)
         config = Config(
             app,
-            http=CallerProtocol,
+            http=AuthenticatingProtocol,
             ws="none",
             lifespan="off",
             log_config=None,
@@ -116,7 +116,7 @@ class ApiServer:
             )
         return tuple(problems)
 
-    def certificate_renewed(self) -> None:
+    def reload_certificate(self) -> None:
         """Load this node's renewed certificate, and use it for all new connections."""
         if self._tls is not None and self._paths is not None:
             self._tls.load_cert_chain(self._paths.certificate, self._paths.key)
@@ -137,10 +137,10 @@ class ApiServer:
         if not wanted:
             return
         # A TLS context holds one certificate per key type, so a new certificate needs a new context.
-        self._cluster_tls = server_context(replace(self._paths, certificate=certificate, key=key))
+        self._cluster_tls = server_tls_context(replace(self._paths, certificate=certificate, key=key))
         for endpoint in sorted(wanted - self._cluster_servers.keys()):
             listener = tcp_listener(*endpoint, self._unauthenticated, freebind=True)
-            context = server_context(replace(self._paths, certificate=certificate, key=key))
+            context = server_tls_context(replace(self._paths, certificate=certificate, key=key))
             context.sni_callback = self._use_newest_certificate
             self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unauthenticated)
 
@@ -161,15 +161,15 @@ class ApiServer:
         except OSError as problem:
             return [_cannot_listen(str(path), problem)]
         self._unix_path = path
-        protocol = functools.partial(CallerProtocol, config, self._local_state, {})
+        protocol = functools.partial(AuthenticatingProtocol, config, self._local_state, {})
         self._servers.append(
-            await asyncio.get_running_loop().create_unix_server(protocol, sock=listener, backlog=BACKLOG)
+            await asyncio.get_running_loop().create_unix_server(protocol, sock=listener, backlog=LISTEN_BACKLOG)
         )
         return []
 
     async def _listen_for_console(self, config: Config, console: ConsoleSocket) -> list[Problem]:
-        def make_protocol() -> CallerProtocol:
-            protocol = CallerProtocol(config, self._console_state, {})
+        def make_protocol() -> AuthenticatingProtocol:
+            protocol = AuthenticatingProtocol(config, self._console_state, {})
             protocol.from_console = True
             return protocol
 
@@ -180,13 +180,13 @@ class ApiServer:
         except OSError as problem:
             return [_cannot_listen(str(console.path), problem)]
         self._servers.append(
-            await asyncio.get_running_loop().create_unix_server(make_protocol, sock=listener, backlog=BACKLOG)
+            await asyncio.get_running_loop().create_unix_server(make_protocol, sock=listener, backlog=LISTEN_BACKLOG)
         )
         return []
 
     async def _listen_tls(self, tcp: Iterable[tuple[str, int]], tls: TlsPaths) -> list[Problem]:
         try:
-            self._tls = server_context(tls)
+            self._tls = server_tls_context(tls)
         except (OSError, ssl.SSLError) as unreadable:
             return [_cannot_listen(str(tls.certificate), unreadable)]
         self._unauthenticated = UnauthenticatedConnections(self._node_addresses)
@@ -209,7 +209,7 @@ class ApiServer:
         self, missing: list[tuple[str, int]], config: Config, unauthenticated: UnauthenticatedConnections
     ) -> None:
         while missing:
-            await asyncio.sleep(LISTEN_RETRY_S)
+            await asyncio.sleep(LISTEN_RETRY_INTERVAL_S)
             missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, unauthenticated)]
 
     async def _open_listener(
@@ -232,8 +232,8 @@ class ApiServer:
         assert tls is not None
         return await serve_tls(listener, tls, functools.partial(self._make_protocol, unauthenticated, config))
 
-    def _make_protocol(self, unauthenticated: UnauthenticatedConnections, config: Config) -> CallerProtocol:
-        protocol = CallerProtocol(config, self._remote_state, {})
+    def _make_protocol(self, unauthenticated: UnauthenticatedConnections, config: Config) -> AuthenticatingProtocol:
+        protocol = AuthenticatingProtocol(config, self._remote_state, {})
         protocol.caller_with_key = self._context.caller_with_key if self._context is not None else None
         protocol.unauthenticated = unauthenticated
         return protocol
@@ -242,7 +242,7 @@ class ApiServer:
         while not context.events.closed:
             await context.events.wait_for_change()
             for connection in tuple(self._remote_state.connections):
-                if isinstance(connection, CallerProtocol):
+                if isinstance(connection, AuthenticatingProtocol):
                     connection.check_access()
 
     def _node_addresses(self) -> set[str]:
@@ -264,7 +264,7 @@ class ApiServer:
             connection.shutdown()
         unfinished = {task for state in states for task in state.tasks}
         if unfinished:
-            _, late = await asyncio.wait(unfinished, timeout=STOP_TIMEOUT_S)
+            _, late = await asyncio.wait(unfinished, timeout=SHUTDOWN_GRACE_S)
             for task in late:
                 task.cancel()
         for connection in [one for state in states for one in state.connections]:

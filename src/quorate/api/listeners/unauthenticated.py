@@ -17,18 +17,18 @@ from typing import Any, Final
 
 from quorate.runtime.overriding import override
 
-MAX_UNAUTHENTICATED: Final = 128
+MAX_UNAUTHENTICATED_CONNECTIONS: Final = 128
 MAX_UNAUTHENTICATED_PER_SOURCE: Final = 4
 
-ACCEPT_BATCH: Final = 8
+ACCEPT_BATCH_SIZE: Final = 8
 """Connections accepted per event loop iteration. Each takes memory until it is closed."""
-ACCEPT_QUEUE: Final = 128
+ACCEPT_BACKLOG: Final = 128
 
-ACCEPT_ROUNDS: Final = 4
+ACCEPT_LOOP_ITERATIONS: Final = 4
 """Event loop iterations until an accepted connection has a protocol that owns it. If the server closes earlier, the
 connection leaks, and asyncio offers no way to wait for this."""
 
-CLOSING_ROUNDS: Final = 4
+CLOSE_LOOP_ITERATIONS: Final = 4
 """Event loop iterations that asyncio needs to close a connection after shutdown."""
 
 HANDSHAKE_TIMEOUT_S: Final = 3.0
@@ -56,7 +56,7 @@ class UnauthenticatedConnections:
         own = [known for known in self._open if known[1] == source]
         if len(own) >= MAX_UNAUTHENTICATED_PER_SOURCE:
             self._disconnect(own[0])
-        elif len(self._open) >= MAX_UNAUTHENTICATED:
+        elif len(self._open) >= MAX_UNAUTHENTICATED_CONNECTIONS:
             nodes = self._nodes()
             self._disconnect(next((known for known in self._open if known[1] not in nodes), self._open[0]))
         self._open.append((connection, source))
@@ -69,7 +69,7 @@ class UnauthenticatedConnections:
         """Close all tracked connections at shutdown. asyncio loses track of them during the handshake."""
         for known in list(self._open):
             self._disconnect(known)
-        for _ in range(CLOSING_ROUNDS):
+        for _ in range(CLOSE_LOOP_ITERATIONS):
             await asyncio.sleep(0)
 
     def _disconnect(self, known: tuple[socket.socket, str]) -> None:
@@ -84,14 +84,14 @@ class CountingListener(socket.socket):
     unauthenticated: UnauthenticatedConnections | None = None
 
     @override
-    def listen(self, backlog: int = ACCEPT_QUEUE, /) -> None:
-        """Listen with a backlog of `ACCEPT_QUEUE`.
+    def listen(self, backlog: int = ACCEPT_BACKLOG, /) -> None:
+        """Listen with a backlog of `ACCEPT_BACKLOG`.
 
         `backlog` is ignored. It is small because asyncio also uses it as the number of accepts per event loop
         iteration.
         """
         del backlog
-        super().listen(ACCEPT_QUEUE)
+        super().listen(ACCEPT_BACKLOG)
 
     @override
     def accept(self) -> tuple[socket.socket, Any]:
@@ -171,7 +171,7 @@ async def serve_tls(
         options: dict[str, Any] = {"waiter": None, "server_side": True, "ssl_handshake_timeout": HANDSHAKE_TIMEOUT_S}
         return _TlsConnection(loop, make_protocol(), tls, **options)
 
-    return await loop.create_server(begin_tls, sock=listener, backlog=ACCEPT_BATCH)
+    return await loop.create_server(begin_tls, sock=listener, backlog=ACCEPT_BATCH_SIZE)
 
 
 async def stop_listening(*servers: asyncio.Server) -> None:
@@ -179,7 +179,7 @@ async def stop_listening(*servers: asyncio.Server) -> None:
     for listening in (one for server in servers for one in server.sockets):
         asyncio.get_running_loop().remove_reader(listening.fileno())
     try:
-        for _ in range(ACCEPT_ROUNDS):
+        for _ in range(ACCEPT_LOOP_ITERATIONS):
             await asyncio.sleep(0)
     finally:
         for server in servers:
@@ -193,7 +193,7 @@ def stream_protocol_factory(
     return lambda: asyncio.StreamReaderProtocol(asyncio.StreamReader(), serve)
 
 
-def abort(connection: asyncio.StreamWriter) -> None:
+def abort_connection(connection: asyncio.StreamWriter) -> None:
     """Abort a connection without waiting for the peer.
 
     Python 3.11.2 (Debian 12) raises AttributeError if a TLS connection is already closed.

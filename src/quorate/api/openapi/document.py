@@ -14,7 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from quorate.api.call import NoInput
-from quorate.api.openapi.texts import ABOUT, ERROR_RESPONSES, EXAMPLES, TAGS, tag_of
+from quorate.api.openapi.texts import API_DESCRIPTION, ERROR_RESPONSES, OPENAPI_TAGS, REQUEST_EXAMPLES, tag_for_path
 from quorate.api.query_parameters import QUERY_PARAMETERS
 from quorate.api.routes import EVENT_PARAMETERS, EVENTS_PATH, ROUTES, Route
 from quorate.control.execution.access import Role
@@ -32,7 +32,7 @@ _FOR_DEVELOPERS: Final = re.compile(r"\s*\((?:behaviours|design|decision)[^)]*\)
 
 
 @functools.cache
-def openapi(version: str) -> Json:
+def build_openapi_document(version: str) -> Json:
     """Return the OpenAPI document for all routes.
 
     This takes 0.1 s, so do not call it in the event loop.
@@ -43,10 +43,10 @@ def openapi(version: str) -> Json:
     paths[EVENTS_PATH] = {"get": _EVENTS}
     return {
         "openapi": "3.1.0",
-        "info": {"title": "Quorate", "version": version, "description": ABOUT, "license": _LICENSE},
+        "info": {"title": "Quorate", "version": version, "description": API_DESCRIPTION, "license": _LICENSE},
         "servers": [{"url": "/", "description": "Every node offers the same API."}],
         "security": [{"certificate": []}],
-        "tags": [{"name": tag.name, "description": tag.description} for tag in TAGS],
+        "tags": [{"name": tag.name, "description": tag.description} for tag in OPENAPI_TAGS],
         "paths": paths,
         "components": {
             "schemas": _schemas(),
@@ -65,7 +65,7 @@ def _operation(route: Route) -> Json:
     summary, _, description = public_description(route.handler.__doc__).partition(". ")
     operation: Json = {
         "operationId": getattr(route.handler, "__name__", route.path),
-        "tags": [tag_of(route.path)],
+        "tags": [tag_for_path(route.path)],
         "summary": summary.rstrip("."),
         "x-role": route.role.name.lower(),
         "parameters": [*([_NAME] if "{name}" in route.path else []), *map(_query_parameter, route.query)],
@@ -176,7 +176,7 @@ def _schemas() -> Json:
         for field, text in field_descriptions(kinds[name]).items() if name in kinds else ():
             schema["properties"][field]["description"] = text
     schemas = _with_named_value(schemas)
-    for kind, example in EXAMPLES.items():
+    for kind, example in REQUEST_EXAMPLES.items():
         schemas[kind.__name__]["examples"] = [msgspec.to_builtins(example)]
     return schemas
 

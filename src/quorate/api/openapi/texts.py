@@ -13,7 +13,7 @@ from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup, Rep
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import NewResource, ResourceChange
 
-ABOUT: Final = """Every node offers this API, and any node can handle any request.
+API_DESCRIPTION: Final = """Every node offers this API, and any node can handle any request.
 
 A request that changes the cluster gets its response as soon as the change is stored. With `wait_s`, the response
 comes when the change has taken effect. With `preview`, nothing is changed, and the response shows the effects.
@@ -36,7 +36,7 @@ def _tag(name: str, description: str, *more: str) -> Tag:
     return Tag(name, description, frozenset({name, *more}))
 
 
-TAGS: Final = (
+OPENAPI_TAGS: Final = (
     _tag("cluster", "The cluster as a whole: state, checks, address, certificate, keys, backup, stop.", "validation"),
     _tag("nodes", "The machines of the cluster, and their places.", "fault-domains"),
     _tag("groups", "Groups of resources, each of which runs on one node.", "places"),
@@ -60,10 +60,10 @@ TAGS: Final = (
 )  # fmt: skip
 
 
-def tag_of(path: str) -> str:
+def tag_for_path(path: str) -> str:
     """Return the name of the OpenAPI tag under which a URL path is listed."""
     segment = path.split("/")[2]
-    return next(tag.name for tag in TAGS if segment in tag.segments)
+    return next(tag.name for tag in OPENAPI_TAGS if segment in tag.segments)
 
 
 class ErrorResponse(NamedTuple):
@@ -93,7 +93,7 @@ ERROR_RESPONSES: Final[Mapping[int, ErrorResponse]] = {
 
 _PROGRAM: Final[dict[str, PropertyValue]] = {"command_line": "/usr/local/bin/shop --port 8080", "user": "shop"}
 
-EXAMPLES: Final[Mapping[type[Value], Value]] = {
+REQUEST_EXAMPLES: Final[Mapping[type[Value], Value]] = {
     one.__class__: one
     for one in (
         NewGroup(name="shop", preferred_owners=("node1", "node2")),

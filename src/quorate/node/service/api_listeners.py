@@ -153,7 +153,7 @@ class ApiListeners:
                 context.file_paths.pki / "node.pem", context.file_paths.pki / "node.key"
             )
         if self._server is not None:
-            self._server.certificate_renewed()
+            self._server.reload_certificate()
             self._run_loop.supervise("API", lambda: self._open_console(self._own_addresses, "node"))
 
     async def fetch_keys(self, node: NodeSpec) -> KeysResponse | None:

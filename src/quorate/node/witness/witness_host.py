@@ -26,7 +26,7 @@ from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
-    abort,
+    abort_connection,
     serve_tls,
     stop_listening,
     stream_protocol_factory,
@@ -295,7 +295,7 @@ class WitnessedCluster:
                     await writer.drain()
                     writer.close()
                     await writer.wait_closed()
-            abort(writer)
+            abort_connection(writer)
             serving.discard(writer)
 
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(self._tls.authority))
@@ -313,7 +313,7 @@ class WitnessedCluster:
             if server is not None:
                 await stop_listening(server)
                 for writer in serving:
-                    abort(writer)  # the server forgets its open connections when it closes
+                    abort_connection(writer)  # the server forgets its open connections when it closes
                 await unidentified.close_all()
 
     def _node_addresses(self) -> set[str]:
