@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from in_memory.command_line import CommandLine, command_line
 
-from quorate.cli.exit_statuses import Exit
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.checks import CheckReport
@@ -35,7 +35,7 @@ def checks(cli: CommandLine) -> dict[str, int]:
     return {one["name"]: one["failures"] for one in json.loads(cli.run("node", "check", "list", "--json"))["checks"]}
 
 
-def refusal(cli: CommandLine, *words: str, status: int = Exit.REFUSED) -> str:
+def refusal(cli: CommandLine, *words: str, status: int = ExitStatus.REFUSED) -> str:
     return " ".join(cli.run(*words, status=status).split())
 
 

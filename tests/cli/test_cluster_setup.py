@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 import pytest
 from in_memory.command_line import CommandLine
 
-from quorate.cli.cluster_setup import ClusterSetup, StepFailed
+from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.proposal import ClusterProposal, propose_cluster
 from quorate.model.problems import Refused
@@ -76,14 +76,14 @@ class Machines:
 
     def set_up(self) -> ClusterProposal:
         proposal = propose_cluster("alpha", measured(self.clusters), {}, {})
-        ClusterSetup("alpha", proposal, (), (), self.run, lambda _: None, timeout_s=0.0).carry_out()
+        ClusterSetup("alpha", proposal, (), (), self.run, lambda _: None, timeout_s=0.0).execute()
         return proposal
 
 
 @pytest.mark.parametrize("step", range(1, 9))
 def test_set_up_goes_on_after_an_interruption_at_any_step(line: CommandLine, step: int) -> None:
     machines = Machines(json.loads(line.run("status", "--json")), step)
-    with pytest.raises(StepFailed, match="Connection closed"):
+    with pytest.raises(SetupStepFailed, match="Connection closed"):
         machines.set_up()
     assert machines.set_up().nodes[0].is_node
     assert machines.started == set(NAMES)
@@ -92,7 +92,7 @@ def test_set_up_goes_on_after_an_interruption_at_any_step(line: CommandLine, ste
 def test_set_up_fails_if_a_node_does_not_come_up(line: CommandLine) -> None:
     status = json.loads(line.run("status", "--json"))
     status["nodes"][2]["state"] = "joining"
-    with pytest.raises(StepFailed, match="waited 0 s for all nodes to be up"):
+    with pytest.raises(SetupStepFailed, match="waited 0 s for all nodes to be up"):
         Machines(status, -1).set_up()
 
 

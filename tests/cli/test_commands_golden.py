@@ -15,7 +15,7 @@ from click.testing import CliRunner
 from in_memory.command_line import CommandLine
 from own_user import OWN_USER
 
-from quorate.cli.main import NOUNS, main
+from quorate.cli.main import COMMAND_NAMES, main
 
 
 def golden(text: str) -> str:
@@ -225,7 +225,7 @@ def test_command_with_an_empty_node_name_is_refused(line: CommandLine) -> None:
     assert "a name is empty: nodes//drain [name_empty" in line.run("node", "drain", "", status=2)
 
 
-@pytest.mark.parametrize("noun", NOUNS)
+@pytest.mark.parametrize("noun", COMMAND_NAMES)
 def test_every_top_level_command_has_help(noun: str) -> None:
     assert CliRunner().invoke(main, [noun, "--help"]).exit_code == 0
 

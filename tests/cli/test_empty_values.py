@@ -9,7 +9,7 @@ import pytest
 from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 
-from quorate.cli.session import not_empty
+from quorate.cli.session import reject_empty
 from quorate.model.common_properties import RESOURCE_PROPERTIES
 
 EMPTY_HAS_A_MEANING = {
@@ -43,7 +43,7 @@ def test_every_option_refuses_an_empty_value_unless_it_has_a_meaning() -> None:
     ignored = {
         f"{path} {option.opts[0]}"
         for path, option in optional_texts()
-        if option.callback is not not_empty and option.name not in known and "=" not in (option.metavar or "")
+        if option.callback is not reject_empty and option.name not in known and "=" not in (option.metavar or "")
     }
     assert sorted(ignored) == []
 

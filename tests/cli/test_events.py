@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from quorate.cli.exit_statuses import Exit
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.main import main
 from quorate.output.views import event_lines
 from quorate.schema.events import Event
@@ -16,7 +16,7 @@ from quorate.schema.events import Event
 @pytest.mark.parametrize("words", [["events"], ["events", "--follow"]])
 def test_a_service_that_was_never_reached_is_not_waited_for(tmp_path: Path, words: list[str]) -> None:
     result = CliRunner().invoke(main, [*words, "--endpoint", f"unix:{tmp_path}/none.sock"])
-    assert result.exit_code == Exit.NO_CLUSTER, result.output
+    assert result.exit_code == ExitStatus.NO_CLUSTER, result.output
 
 
 def test_event_is_shown_with_its_time_of_day_and_its_reasons() -> None:

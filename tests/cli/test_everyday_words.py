@@ -10,7 +10,7 @@ from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 
 from quorate.cli.main import main
-from quorate.cli.suggestions import ELSEWHERE
+from quorate.cli.suggestions import EQUIVALENT_COMMANDS
 from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord, NodeFailures
@@ -106,8 +106,8 @@ def test_usage_of_a_command_that_sets_properties_shows_their_form(path: str) -> 
 
 
 def test_suggestions_lead_from_commands_that_do_not_exist_to_those_that_do() -> None:
-    assert not ELSEWHERE.keys() & COMMANDS.keys()
-    assert {re.split(r" [A-Z-]", meant)[0] for meant in ELSEWHERE.values()} <= COMMANDS.keys()
+    assert not EQUIVALENT_COMMANDS.keys() & COMMANDS.keys()
+    assert {re.split(r" [A-Z-]", meant)[0] for meant in EQUIVALENT_COMMANDS.values()} <= COMMANDS.keys()
 
 
 def test_no_option_has_a_unit_in_its_name() -> None:

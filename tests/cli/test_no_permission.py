@@ -7,18 +7,18 @@ import errno
 import click
 from click.testing import CliRunner
 
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.session import Session, local
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.session import Session, local_command
 
 
 @click.command()
-@local
+@local_command
 def touch(session: Session) -> None:
     raise PermissionError(errno.EACCES, "Permission denied", "/run/quorate/sentinel.lock")
 
 
 def test_a_file_that_a_user_may_not_touch_is_named() -> None:
     done = CliRunner().invoke(touch)
-    assert done.exit_code == Exit.REFUSED
+    assert done.exit_code == ExitStatus.REFUSED
     assert "/run/quorate/sentinel.lock: Permission denied" in done.output
     assert "run this command as root" in done.output

@@ -14,7 +14,7 @@ from in_memory.command_line import CommandLine
 from pages.promised_names import leaf_of, promised
 
 from quorate.cli.main import main
-from quorate.cli.old_names import translate
+from quorate.cli.old_names import replace_deprecated_names
 from quorate.model import old_names
 
 OF_RELEASES = {place[8:]: options for place, options in promised().items() if place.startswith("quorate ")}
@@ -26,7 +26,7 @@ def invoke(line: CommandLine, words: str) -> Result:
 
 def test_every_released_command_accepts_its_options_and_warns_once_of_old_names() -> None:
     for path, options in OF_RELEASES.items():
-        words = translate(main, path.split())[0]
+        words = replace_deprecated_names(main, path.split())[0]
         command = leaf_of(words)[0]
         known = {name: one for one in command.params for name in (*one.opts, *one.secondary_opts)}
         given = path.split()
@@ -47,7 +47,7 @@ def test_every_new_name_exists_and_no_old_name_hides_a_command() -> None:
     for old, new in old_names.COMMANDS.items():
         assert old in OF_RELEASES or old.startswith("lab ")
         assert CliRunner().invoke(main, [*new.split(), "--help"]).exit_code == 0, new
-    assert [path for path in COMMANDS if translate(main, path.split())[1]] == []
+    assert [path for path in COMMANDS if replace_deprecated_names(main, path.split())[1]] == []
 
 
 def test_help_and_completion_show_no_old_name() -> None:
@@ -72,7 +72,7 @@ def test_help_and_completion_show_no_old_name() -> None:
     ],
 )
 def test_names_are_translated_but_values_are_not(old: str, new: str) -> None:
-    assert translate(main, old.split())[0] == new.split()
+    assert replace_deprecated_names(main, old.split())[0] == new.split()
 
 
 def test_old_commands_have_their_effect_and_warn_only_on_standard_error(line: CommandLine) -> None:

@@ -13,7 +13,7 @@ import pytest
 from in_memory.command_line import CommandLine, command_line
 
 from quorate.api import text_views
-from quorate.cli.exit_statuses import Exit
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.model import keys
 from quorate.model.resources.workload import GroupStatus, ResourceStatus
 from quorate.start import PATHS
@@ -157,7 +157,7 @@ def test_everyday_command_loads_only_what_it_needs(line: CommandLine, words: str
     """Loading takes nearly all the time of a command. `bench/cli.py` measures that time."""
     at_start = run(line, "import sys; print(*sys.modules)", "")[1].decode().split()
     status, _, listed = run(line, LISTING, words)
-    assert status != Exit.REFUSED, listed
+    assert status != ExitStatus.REFUSED, listed
     loaded = set(listed.decode().splitlines()[-1].split()).difference(at_start)
     assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= LIBRARIES
     assert loaded.isdisjoint(SLOW), loaded.intersection(SLOW)

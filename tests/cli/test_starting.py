@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from quorate.cli.main import main
-from quorate.cli.wait_for_service import ASK_AGAIN_S, START_TIMEOUT_S, wait_for_service
+from quorate.cli.wait_for_service import POLL_INTERVAL_S, START_TIMEOUT_S, wait_for_daemon
 from quorate.client.endpoints import local_socket
 from quorate.node.config.paths import FilePaths
 
@@ -55,21 +55,21 @@ def test_command_waits_until_the_service_of_a_starting_node_listens(file_paths: 
         file_paths.daemon_socket.touch()
     pauses = Pauses(file_paths, 3)
     with running_node(file_paths), pauses.socket:
-        wait_for_service(file_paths, pause=pauses)
+        wait_for_daemon(file_paths, pause=pauses)
         assert pauses.count == 3
-        wait_for_service(file_paths, pause=pauses)
+        wait_for_daemon(file_paths, pause=pauses)
     assert pauses.count == 3, "one that listens is not waited for"
 
 
 def test_command_does_not_wait_if_no_node_runs_and_gives_up_after_the_time_limit(file_paths: FilePaths) -> None:
     pauses = Pauses(file_paths, -1)
-    wait_for_service(file_paths, pause=pauses)
+    wait_for_daemon(file_paths, pause=pauses)
     file_paths.sentinel_lock.touch()
-    wait_for_service(file_paths, pause=pauses)
+    wait_for_daemon(file_paths, pause=pauses)
     assert pauses.count == 0
     with running_node(file_paths):
-        wait_for_service(file_paths, pause=pauses)
-    assert pauses.count == START_TIMEOUT_S / ASK_AGAIN_S
+        wait_for_daemon(file_paths, pause=pauses)
+    assert pauses.count == START_TIMEOUT_S / POLL_INTERVAL_S
     pauses.socket.close()
 
 

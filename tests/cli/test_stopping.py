@@ -7,7 +7,7 @@ import asyncio
 import pytest
 from in_memory.command_line import CommandLine
 
-from quorate.cli.stop_result import has_stopped
+from quorate.cli.stop_result import error_proves_stopped
 from quorate.client import CallFailed, NoConnection, Unavailable
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
@@ -21,13 +21,13 @@ def after(cause: Exception, kind: type[CallFailed] = NoConnection) -> CallFailed
 
 
 def test_refused_connection_shows_that_a_remote_node_has_stopped() -> None:
-    assert has_stopped(after(ConnectionRefusedError()), here=False)
+    assert error_proves_stopped(after(ConnectionRefusedError()), here=False)
 
 
 def test_timeout_or_other_error_does_not_show_that_a_remote_node_has_stopped() -> None:
-    assert not has_stopped(after(TimeoutError()), here=False)
-    assert not has_stopped(after(OSError("no route to host")), here=False)
-    assert not has_stopped(after(ValueError(), Unavailable), here=False)
+    assert not error_proves_stopped(after(TimeoutError()), here=False)
+    assert not error_proves_stopped(after(OSError("no route to host")), here=False)
+    assert not error_proves_stopped(after(ValueError(), Unavailable), here=False)
 
 
 def test_cluster_stop_names_nodes_that_are_still_up_when_the_answering_node_ends(line: CommandLine) -> None:

@@ -16,7 +16,7 @@ from command_tree import COMMANDS
 from in_memory.command_line import CommandLine, command_line
 
 from quorate.cli.main import main
-from quorate.cli.terminal import keep_columns
+from quorate.cli.terminal import use_fixed_width_replacements
 
 HOSTILE = "\x1b]0;owned\x07\x9b2Jx\n\u202e\u2028\x7fend"
 HARMLESS = r"\x1b]0;owned\x07\x9b2Jx\n\u202e\u2028\x7fend"
@@ -85,6 +85,6 @@ def test_screen_keeps_its_columns_on_a_terminal_without_unicode(monkeypatch: pyt
     shown = io.BytesIO()
     terminal = io.TextIOWrapper(shown, encoding="ascii", write_through=True)
     monkeypatch.setattr(sys, "stderr", terminal)
-    keep_columns()
+    use_fixed_width_replacements()
     terminal.write("╭─╮ ● café → db…")
     assert shown.getvalue() == b"+-+ * caf? > db~"

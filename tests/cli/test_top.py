@@ -15,7 +15,7 @@ from own_user import OWN_USER
 from textual.pilot import Pilot
 
 from quorate.api.listeners.server import ApiServer
-from quorate.cli.top.app import Top
+from quorate.cli.top.app import TopApp
 from quorate.model import keys
 from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.cluster.membership import MemberRecord
@@ -52,7 +52,7 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
 class Person:
     """Somebody who looks at the screen, and presses keys."""
 
-    def __init__(self, app: Top, pilot: Pilot[None]) -> None:
+    def __init__(self, app: TopApp, pilot: Pilot[None]) -> None:
         self.app, self.pilot = app, pilot
 
     @property
@@ -85,7 +85,7 @@ class Person:
 
 @asynccontextmanager
 async def person_at(socket: Path, columns: int = 80, lines: int = 24) -> AsyncIterator[Person]:
-    app = Top(f"unix:{socket}")
+    app = TopApp(f"unix:{socket}")
     async with app.run_test(size=(columns, lines), notifications=True) as pilot:
         yield Person(app, pilot)
 

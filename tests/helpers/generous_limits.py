@@ -17,7 +17,7 @@ LIMITS: Final = (
     "api.handlers.preflight_handlers.REMAINING_RESPONSES_TIMEOUT_S",
     "api.listeners.identity.UNAUTHENTICATED_TIMEOUT_S",
     "api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S",
-    "cli.node_checks.NODES_TIMEOUT_S",
+    "cli.node_checks.PREFLIGHT_TIMEOUT_S",
     "client.connection.FIRST_RESPONSE_TIMEOUT_S",
     "client.first_request.CONNECT_TIMEOUT_S",
     "client.joining.CONNECT_TIMEOUT_S",

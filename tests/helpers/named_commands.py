@@ -13,7 +13,7 @@ from typing import Final
 import click
 
 from quorate.cli.main import main
-from quorate.cli.old_names import translate
+from quorate.cli.old_names import replace_deprecated_names
 from quorate.model.problems import Refused
 
 GAP: Final = "GAP"
@@ -54,7 +54,7 @@ def fault_of(line: str, *, is_whole: bool = True, allows_old_names: bool = False
     shell.whitespace_split = True
     try:
         words = list(itertools.takewhile(lambda word: not re.fullmatch(r"[|&;<>()]+", word), shell))
-        words, replaced = translate(main, words)
+        words, replaced = replace_deprecated_names(main, words)
         if replaced and not allows_old_names:
             return f"deprecated: {replaced}"
         _parse(main, words, is_whole=is_whole and not {"…", "..."} & {*words})

@@ -19,8 +19,8 @@ NOTES = {
     "main.py:main": "the help text of a command without arguments",
     "session.py:print_problem": "the problems of the catalogue",
     "questions.py:ask": "the end of the line with a question that got no answer",
-    "lease_question.py:with_chosen_lease": "the choices of the question after it",
-    "terminal.py:say_progress": "how far a long command is",
+    "lease_question.py:prompt_for_lease": "the choices of the question after it",
+    "terminal.py:echo_progress": "how far a long command is",
     "commands/cluster/create_cluster.py:report": "how far the creation of a cluster is",
     "commands/cluster/cluster.py:upgrade": "which step of the upgrade begins",
     "commands/cluster/support.py:support_bundle": "what is missing in the archive",
@@ -29,7 +29,7 @@ NOTES = {
     "database_jobs.py:run_job": "how far a backup or a restore is",
     "database_jobs.py:confirm_adoption": "what the question after it is about",
     "commands/databases/postgresql.py:restore": "how to use the restored data later",
-    "other_machines.py:say_step": "what a long command does at the moment",
+    "other_machines.py:echo_step": "what a long command does at the moment",
     "commands/nodes/this_machine.py:enrol": "what the command waits for",
 }
 """The functions that print to standard error, and what they print there."""

@@ -8,7 +8,7 @@ from quorate.model.text.amounts import example_of, format_amount, parse_amount
 from quorate.runtime.overriding import override
 
 
-class Amount(click.ParamType[float]):
+class QuantityType(click.ParamType[float]):
     """A click parameter type that converts a duration or size to `unit`. A duration defaults to seconds."""
 
     def __init__(self, unit: str, maximum: float = 1 << 32, *, minimum: float = 0, is_whole: bool = True) -> None:

@@ -18,11 +18,11 @@ from quorate.schema.objects import ClusterStatus
 
 READY_TIMEOUT_S: Final = 120.0
 """Timeout for a node to start and become a voter."""
-PAUSE_S: Final = 0.5
-START: Final = ("systemctl", "enable", "--now", "quorate")
+POLL_INTERVAL_S: Final = 0.5
+START_NODE_COMMAND: Final = ("systemctl", "enable", "--now", "quorate")
 
 
-class StepFailed(Exception):
+class SetupStepFailed(Exception):
     """Raised if a setup command fails on a machine. Earlier commands may already have changed machines."""
 
     def __init__(self, problem: Problem) -> None:
@@ -43,8 +43,8 @@ class ClusterSetup(LocalValue):
     say: Callable[[str], None]
     timeout_s: float = READY_TIMEOUT_S
 
-    def carry_out(self) -> ClusterStatus:
-        """Create the cluster, join and start all nodes, and return the status. Raises StepFailed."""
+    def execute(self) -> ClusterStatus:
+        """Create the cluster, join and start all nodes, and return the status. Raises SetupStepFailed."""
         first, *others = nodes = self.proposal.nodes
         if not first.is_node:
             networks = (
@@ -52,17 +52,17 @@ class ClusterSetup(LocalValue):
                 *_options("--client-network", self.proposal.client_networks),
             )
             creating = ("quorate", "cluster", "create", self.name, "--node-name", first.name)
-            self._step(first.machine, (*creating, *networks, *self.options, *self.node_options))
+            self._run_checked(first.machine, (*creating, *networks, *self.options, *self.node_options))
             self.say(f"{first.name} has created the cluster")
         for node in (first, *(one for one in others if one.is_node)):  # etcd may need all of them for its quorum
-            self._step(node.machine, START)
+            self._run_checked(node.machine, START_NODE_COMMAND)
         self._wait(f"{first.name} to start", lambda status: any(one.state == "up" for one in status.nodes))
         for node in others:
             if not node.is_node:
-                token = self._step(first.machine, ("quorate", "token", "create", "--quiet", "--valid-for", "1h"))
+                token = self._run_checked(first.machine, ("quorate", "token", "create", "--quiet", "--valid-for", "1h"))
                 joining = ("quorate", "node", "join", "-", "--node-name", node.name, *self.node_options)
-                self._step(node.machine, joining, token)
-                self._step(node.machine, START)
+                self._run_checked(node.machine, joining, token)
+                self._run_checked(node.machine, START_NODE_COMMAND)
                 self.say(f"{node.name} has joined")
         voters = min(len(nodes), 3) if len(nodes) != 2 else 1  # the second of two nodes needs a third vote first
         status = self._wait(
@@ -75,10 +75,10 @@ class ClusterSetup(LocalValue):
         self.run(first.machine, ("env", f"{CONTEXT_ENV_VAR}={self.name}", "quorate", "status"), b"")
         return status
 
-    def _step(self, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:
+    def _run_checked(self, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:
         ended = self.run(machine, words, given)
         if ended.status != 0:
-            raise self._failure(machine, words, _said(ended))
+            raise self._failure(machine, words, _error_text(ended))
         return ended.output
 
     def _wait(self, what: str, holds: Callable[[ClusterStatus], bool]) -> ClusterStatus:
@@ -93,14 +93,14 @@ class ClusterSetup(LocalValue):
                     return status
                 why = "; ".join(one.what for one in status.problems)
             except CorruptData:
-                why = _said(ended)
+                why = _error_text(ended)
             if time.monotonic() >= end_s:
                 raise self._failure(machine, words, f"waited {self.timeout_s:.0f} s for {what}. {why}".strip())
-            time.sleep(PAUSE_S)
+            time.sleep(POLL_INTERVAL_S)
 
-    def _failure(self, machine: str, words: Sequence[str], why: str) -> StepFailed:
+    def _failure(self, machine: str, words: Sequence[str], why: str) -> SetupStepFailed:
         command = " ".join(words[:3])
-        return StepFailed(
+        return SetupStepFailed(
             error("setup_step_failed", where=f"node.{machine}", machine=machine, command=command, problem=why)
         )
 
@@ -109,5 +109,5 @@ def _options(option: str, networks: Mapping[str, str]) -> list[str]:
     return [word for name, address in networks.items() for word in (option, f"{name}={address}")]
 
 
-def _said(ended: ProgramResult) -> str:
+def _error_text(ended: ProgramResult) -> str:
     return " ".join((ended.errors or ended.output).decode(errors="replace").split())[-600:] or ended.summary

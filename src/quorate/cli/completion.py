@@ -11,7 +11,7 @@ from quorate.runtime.overriding import override
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
-LISTS: Final = {
+LIST_PATHS_BY_METAVAR: Final = {
     "NODE": "nodes",
     "GROUP": "groups",
     "RESOURCE": "resources",
@@ -25,7 +25,7 @@ LISTS: Final = {
 """Maps each metavar to the API path (after `/v1`) that lists such objects."""
 
 
-class ObjectName(click.types.StringParamType):
+class ObjectNameType(click.types.StringParamType):
     """A click parameter type that completes object names from the API list at `path`.
 
     Without `path`, the command's argument `kind` selects the list.
@@ -45,7 +45,7 @@ class ObjectName(click.types.StringParamType):
         from quorate.schema.names import Names
 
         del param
-        path = self._path or LISTS.get(str(ctx.params.get("kind")).upper())
+        path = self._path or LIST_PATHS_BY_METAVAR.get(str(ctx.params.get("kind")).upper())
         if not path:
             return []
         session = Session(as_json=False, endpoint=ctx.params.get("endpoint") or "")
@@ -58,10 +58,10 @@ class ObjectName(click.types.StringParamType):
         return [CompletionItem(name) for name in names if name.casefold().startswith(incomplete.casefold())]
 
 
-def complete_names(command: click.Command) -> None:
+def enable_name_completion(command: click.Command) -> None:
     """Enable name completion for parameters with a metavar such as NODE, except those naming new objects."""
     for parameter in command.params:
-        path = LISTS.get((parameter.metavar or "").strip("[]."))
+        path = LIST_PATHS_BY_METAVAR.get((parameter.metavar or "").strip("[]."))
         is_new = command.name in {"create", "add"} and isinstance(parameter, click.Argument)
         if path and parameter.type is click.STRING and not is_new:
-            parameter.type = ObjectName(path)
+            parameter.type = ObjectNameType(path)

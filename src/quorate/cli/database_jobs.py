@@ -7,20 +7,20 @@ import shlex
 import time
 from typing import Final, NoReturn
 
-from quorate.cli.questions import ask
+from quorate.cli.questions import prompt
 from quorate.cli.session import Session, print_problem
-from quorate.cli.terminal import say
+from quorate.cli.terminal import echo
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.resources.database_jobs import DATABASE_TYPE, NO_BACKUPS, DatabaseJob, DatabaseJobRequest
 from quorate.schema.groups import AdoptionRequest
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import GroupView
 
-LONGEST_PAUSE_S: Final = 2.0
-NOT_ADOPTED: Final = "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
+MAX_POLL_INTERVAL_S: Final = 2.0
+ADOPTION_PENDING_MESSAGE: Final = "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
 
 
-def owner_of(session: Session, group: str) -> str:
+def fetch_group_owner(session: Session, group: str) -> str:
     """Return the name of the node that owns a group."""
     return session.fetch(GroupView, "groups", group).owner
 
@@ -32,8 +32,8 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
         job := session.cluster.request(DatabaseJob, "POST", "nodes", node, "database-job", body=request)
     ).is_done:
         if job.progress != shown and not session.as_json:
-            say(f"{node}: {(shown := job.progress)}", err=True)
-        time.sleep(pause_s := min(pause_s * 1.5, LONGEST_PAUSE_S))
+            echo(f"{node}: {(shown := job.progress)}", err=True)
+        time.sleep(pause_s := min(pause_s * 1.5, MAX_POLL_INTERVAL_S))
     return job
 
 
@@ -55,8 +55,8 @@ def archive_commits(session: Session, group: str, *, is_needed: bool) -> Databas
 
 def confirm_adoption(group: str, node: str, directory: str) -> None:
     """Ask the user to confirm that one node's data replaces that of all replicas. Raise Refused if not."""
-    say(f"The data in {directory} on {node} will replace the data of group {group} on all nodes.", err=True)
-    if ask("To go on, type the name of the group", "--yes") != group:
+    echo(f"The data in {directory} on {node} will replace the data of group {group} on all nodes.", err=True)
+    if prompt("To go on, type the name of the group", "--yes") != group:
         raise Refused([error("adoption_not_confirmed", group=group)])
 
 
@@ -82,7 +82,7 @@ def adoption_commands(group: str, node: str, directory: str, done: int = 0) -> s
     return ", then ".join(shlex.join(("quorate", *words)) for words in steps[done:])
 
 
-def use_restored(session: Session, group: str, node: str, directory: str) -> NoReturn:
+def restart_with_restored_data(session: Session, group: str, node: str, directory: str) -> NoReturn:
     """Restart a database group with the restored data in `directory`, and exit.
 
     If interrupted, print the commands that remain to be run.
@@ -95,7 +95,7 @@ def use_restored(session: Session, group: str, node: str, directory: str) -> NoR
         session.change("POST", "groups", group, "stop")  # the adoption is refused if the stop has failed
         changed = session.change("POST", "groups", group, "adopt", body=body)
         if changed.outcome == "failed":
-            session.finish(changed, "", failed=NOT_ADOPTED)
+            session.finish(changed, "", failed=ADOPTION_PENDING_MESSAGE)
         changed = session.change("POST", "groups", group, "start")  # the start waits for an adoption in progress
     except BaseException:
         is_adopted = False

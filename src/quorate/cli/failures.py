@@ -10,24 +10,24 @@ from collections.abc import Sequence
 
 import click
 
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.suggestions import suggestion
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.suggestions import suggest_command
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
 
 
-def problems_of(failure: Exception, words: Sequence[str] = ()) -> tuple[Sequence[Problem], Exit] | None:
+def classify_exception(failure: Exception, argv: Sequence[str] = ()) -> tuple[Sequence[Problem], ExitStatus] | None:
     """Map an exception to the problems to print and the exit status. Return None if it is a bug.
 
-    `words` are the command-line arguments.
+    `argv` are the command-line arguments.
     """
     match failure:
         case click.UsageError():
-            return [_usage_problem(failure, words)], Exit.REFUSED
+            return [_usage_problem(failure, argv)], ExitStatus.REFUSED
         case Refused():
-            return failure.problems, Exit.REFUSED
+            return failure.problems, ExitStatus.REFUSED
         case PermissionError():
             file, problem = failure.filename or "a file", failure.strerror or failure
-            return [error("no_permission", file=file, problem=problem)], Exit.REFUSED
+            return [error("no_permission", file=file, problem=problem)], ExitStatus.REFUSED
         case _ if type(failure).__module__.startswith("quorate.client"):
             return _client_problems(failure)
         case _ if type(failure).__module__.startswith("quorate.lab"):
@@ -36,27 +36,27 @@ def problems_of(failure: Exception, words: Sequence[str] = ()) -> tuple[Sequence
             return None
 
 
-def _client_problems(failure: Exception) -> tuple[Sequence[Problem], Exit] | None:
+def _client_problems(failure: Exception) -> tuple[Sequence[Problem], ExitStatus] | None:
     from quorate import client
 
     match failure:
         case client.NoConnection():
-            return failure.problems, Exit.NO_CLUSTER
+            return failure.problems, ExitStatus.NO_CLUSTER
         case client.OutcomeUnknown():
-            return failure.problems, Exit.UNKNOWN
+            return failure.problems, ExitStatus.UNKNOWN
         case client.CallFailed():
-            return failure.problems, Exit.FAILED
+            return failure.problems, ExitStatus.FAILED
         case _:
             return None
 
 
-def _lab_problems(failure: Exception) -> tuple[Sequence[Problem], Exit] | None:
+def _lab_problems(failure: Exception) -> tuple[Sequence[Problem], ExitStatus] | None:
     from quorate.lab.plan import LabError
 
-    return ([failure.problem], Exit.FAILED) if isinstance(failure, LabError) else None
+    return ([failure.problem], ExitStatus.FAILED) if isinstance(failure, LabError) else None
 
 
-def _usage_problem(wrong: click.UsageError, words: Sequence[str]) -> Problem:
+def _usage_problem(wrong: click.UsageError, argv: Sequence[str]) -> Problem:
     context = wrong.ctx or click.Context(click.Command("quorate"))
     command, current = context.command_path or "quorate", context.command
     match wrong:
@@ -65,22 +65,24 @@ def _usage_problem(wrong: click.UsageError, words: Sequence[str]) -> Problem:
             return error("option_unknown", similar=similar_name(name, known), command=command, option=name)
         case click.NoSuchCommand(command_name=name):
             known = current.list_commands(context) if isinstance(current, click.Group) else []
-            meant = suggestion(command.partition(" ")[2], name, known, words)
+            meant = suggest_command(command.partition(" ")[2], name, known, argv)
             return error("command_unknown", similar=meant, command=command, name=quoted(name))
         case click.BadOptionUsage(option_name=name):
-            return error("option_form", option=name, problem=_clause(wrong.message).removeprefix(f"option {name!r} "))
+            return error(
+                "option_form", option=name, problem=_as_clause(wrong.message).removeprefix(f"option {name!r} ")
+            )
         case click.MissingParameter(param=click.Option() as option):
             return error("option_missing", command=command, option=option.opts[0])
         case click.MissingParameter(param=click.Argument() as argument):
             return error("argument_missing", command=command, argument=argument.human_readable_name)
         case click.BadParameter(param=click.Parameter() as parameter):
             name = parameter.opts[0] if isinstance(parameter, click.Option) else parameter.human_readable_name
-            return error("value_form", parameter=name, problem=_clause(wrong.message), command=command)
+            return error("value_form", parameter=name, problem=_as_clause(wrong.message), command=command)
         case _:
             extra = re.fullmatch(r"Got unexpected extra argument \((\S+)\)", wrong.message)
             meant = f"--to {extra[1]}" if extra and any("--to" in one.opts for one in current.params) else ""
-            return error("usage", similar=meant, command=command, problem=_clause(wrong.format_message()))
+            return error("usage", similar=meant, command=command, problem=_as_clause(wrong.format_message()))
 
 
-def _clause(sentence: str) -> str:
+def _as_clause(sentence: str) -> str:
     return sentence[:1].lower() + sentence[1:].rstrip(".")

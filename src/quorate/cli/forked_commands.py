@@ -24,10 +24,10 @@ from quorate.cli.main import main as quorate
 from quorate.lab.commands import ExecutionTarget, Request
 from quorate.model.base import decode
 
-REQUEST_LIMIT_BYTES: Final = 200_000
+MAX_REQUEST_BYTES: Final = 200_000
 NAMESPACES: Final = ("cgroup", "ipc", "uts", "net", "pid", "mnt")
 """The namespaces that a command joins, in order. `mnt` is last, because it changes /proc."""
-LOADED: Final = ("quorate.cli", "quorate.control", "quorate.client", "httpx2", "httpcore2")
+PRELOADED_PACKAGES: Final = ("quorate.cli", "quorate.control", "quorate.client", "httpx2", "httpcore2")
 """The packages that the fork server imports in advance, so that no command has to."""
 
 
@@ -37,7 +37,7 @@ def main(descriptor: int) -> None:
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # forks report to their callers; no process waits for them here
     with socket.socket(fileno=descriptor) as requests:
         while True:
-            message, descriptors, _, _ = socket.recv_fds(requests, REQUEST_LIMIT_BYTES, 3)
+            message, descriptors, _, _ = socket.recv_fds(requests, MAX_REQUEST_BYTES, 3)
             if not message:
                 return
             for received in descriptors:
@@ -50,7 +50,7 @@ def main(descriptor: int) -> None:
 
 
 def _load() -> None:
-    for name in LOADED:
+    for name in PRELOADED_PACKAGES:
         package = importlib.import_module(name)
         if name.startswith("quorate."):
             for module in pkgutil.iter_modules(package.__path__, f"{name}."):

@@ -5,15 +5,15 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
-from quorate.cli.questions import ask
-from quorate.cli.terminal import say
+from quorate.cli.questions import prompt
+from quorate.cli.terminal import echo
 
 if TYPE_CHECKING:
     from quorate.cli.session import Session
     from quorate.schema.changes import ChangeResponse
 
 
-def with_chosen_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
+def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
     """If a response warns that no lease duration is chosen, prompt an interactive user to set one.
 
     Return the response, without that warning if the user has chosen.
@@ -29,13 +29,13 @@ def with_chosen_lease(session: Session, changed: ChangeResponse) -> ChangeRespon
     if not (sys.stdin and sys.stdin.isatty() and sys.stderr.isatty()):
         return changed
     choices = {str(number): one for number, one in enumerate(session.fetch(ClusterStatus, "cluster").lease_choices, 1)}
-    say("A group with a disk is killed if a network outage outlasts the lease. The cluster has one lease:", err=True)
+    echo("A group with a disk is killed if a network outage outlasts the lease. The cluster has one lease:", err=True)
     for number, choice in choices.items():
-        say(f"  {number}) {choice.words}", err=True)
+        echo(f"  {number}) {choice.words}", err=True)
     try:
-        chosen = choices[ask("Choose 1 or 2, or type 'later'", "").strip()]
+        chosen = choices[prompt("Choose 1 or 2, or type 'later'", "").strip()]
     except (KeyError, Refused):
         return changed
     session.change("PATCH", "cluster", body=PropertyChange(properties={"lease_ms": chosen.lease_ms}))
-    say(f"the cluster now has lease_ms={chosen.lease_ms}")
+    echo(f"the cluster now has lease_ms={chosen.lease_ms}")
     return replace(changed, warnings=others)

@@ -6,26 +6,26 @@ import importlib
 
 import click
 
-from quorate.cli.completion import complete_names
+from quorate.cli.completion import enable_name_completion
 
 
-def load_command(place: str) -> click.Command:
+def load_command(import_path: str) -> click.Command:
     """Import and return the click command at `MODULE:NAME`, where MODULE is relative to `cli.commands`."""
-    module, _, name = place.partition(":")
+    module, _, name = import_path.partition(":")
     command = getattr(importlib.import_module(f"quorate.cli.commands.{module}"), name)
     assert isinstance(command, click.Command)
-    prepare(command)
+    prepare_command(command)
     return command
 
 
-def prepare(command: click.Command) -> None:
+def prepare_command(command: click.Command) -> None:
     r"""Enable name completion and preformatted help examples for a command and its subcommands.
 
     Click does not rewrap a paragraph that follows a backspace character. A raw docstring has `\b` instead.
     """
-    complete_names(command)
+    enable_name_completion(command)
     if command.help:
         command.help = command.help.replace("\\b\n", "\b\n")
     if isinstance(command, click.Group):
         for subcommand in command.commands.values():
-            prepare(subcommand)
+            prepare_command(subcommand)

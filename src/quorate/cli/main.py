@@ -11,14 +11,14 @@ from typing import Any
 
 import click
 
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.loading import load_command, prepare
-from quorate.cli.old_names import translate
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.loading import load_command, prepare_command
+from quorate.cli.old_names import replace_deprecated_names
 from quorate.cli.session import Session, print_problem
-from quorate.cli.terminal import replace_unprintable_characters, say
+from quorate.cli.terminal import echo, replace_unprintable_characters
 from quorate.runtime.overriding import override
 
-SECTIONS = {
+HELP_SECTIONS = {
     "Every day": {
         "status": "Show the problems, nodes and groups of the cluster.",
         "add": "Make a service highly available.",
@@ -37,7 +37,7 @@ SECTIONS = {
     },
 }
 """The commands that the help lists with a description, by heading."""
-MORE = {
+BRIEF_HELP_SECTIONS = {
     "Setup": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network"),
     "Configuration": ("config", "diff", "apply"),
     "Databases": ("replica", "postgresql"),
@@ -45,7 +45,7 @@ MORE = {
     "What would happen": ("what-if", "lab"),
 }
 """The commands that the help lists by name only, by heading."""
-NOUNS = tuple(noun for section in (*SECTIONS.values(), *MORE.values()) for noun in section)
+COMMAND_NAMES = tuple(noun for section in (*HELP_SECTIONS.values(), *BRIEF_HELP_SECTIONS.values()) for noun in section)
 _PACKAGES = {
     "cluster": ("cluster", "quorum", "witness"),
     "databases": ("replica", "postgresql"),
@@ -54,7 +54,7 @@ _PACKAGES = {
     "nodes": ("node", "fence", "network", "validate"),
     "services": ("group", "resource"),
 }
-MODULES = {
+COMMAND_MODULES = {
     **{name: f"{package}.{name}" for package, names in _PACKAGES.items() for name in names},
     **dict.fromkeys(("add", "remove"), "services.service"),
     **dict.fromkeys(("config", "diff", "apply"), "config.configuration"),
@@ -64,7 +64,7 @@ MODULES = {
 """The module of each top-level command, by the name of its function."""
 
 
-class LazyNouns(click.Group):
+class LazyRootGroup(click.Group):
     """The root click group, which imports the module of a subcommand only when it is used."""
 
     @override
@@ -77,50 +77,50 @@ class LazyNouns(click.Group):
         own = words[: words.index("--")] if "--" in words else words
         replace_unprintable_characters()
         try:
-            _check_encoding(own)
-            words, replaced = translate(self, words)
+            _reject_undecodable_arguments(own)
+            words, replaced = replace_deprecated_names(self, words)
             if replaced:
                 _warn_of_old_names(replaced)
             status = super().main(words, *more, **{**extra, "standalone_mode": False})
         except click.exceptions.NoArgsIsHelpError as help_text:
             for line in help_text.format_message().splitlines():
-                say(line, err=True)
-            sys.exit(Exit.REFUSED)
+                echo(line, err=True)
+            sys.exit(ExitStatus.REFUSED)
         except (click.Abort, KeyboardInterrupt):
             sys.exit(130)
         except Exception as failure:
-            from quorate.cli.failures import problems_of
+            from quorate.cli.failures import classify_exception
 
-            found = problems_of(failure, own)
+            found = classify_exception(failure, own)
             if found is None:
                 raise
             Session(as_json="--json" in own).fail(*found)
-        sys.exit(status if isinstance(status, int) else Exit.OK)
+        sys.exit(status if isinstance(status, int) else ExitStatus.OK)
 
     @override
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all top-level commands."""
         del ctx
-        return list(NOUNS)
+        return list(COMMAND_NAMES)
 
     @override
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return a top-level command, or return None if there is none with this name."""
         del ctx
-        if cmd_name not in NOUNS:
+        if cmd_name not in COMMAND_NAMES:
             return None
         own = cmd_name.replace("-", "_")
-        return load_command(f"{MODULES[own]}:{own}")
+        return load_command(f"{COMMAND_MODULES[own]}:{own}")
 
     @override
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the list of commands into the help text, without importing their modules."""
         del ctx
-        for heading, nouns in SECTIONS.items():
+        for heading, nouns in HELP_SECTIONS.items():
             with formatter.section(heading):
                 formatter.write_dl([(noun.ljust(8), words) for noun, words in nouns.items()])
         with formatter.section("More (see quorate COMMAND --help)"):
-            formatter.write_dl([(f"{heading}:", ", ".join(nouns)) for heading, nouns in MORE.items()])
+            formatter.write_dl([(f"{heading}:", ", ".join(nouns)) for heading, nouns in BRIEF_HELP_SECTIONS.items()])
 
 
 def _warn_of_old_names(replaced: dict[str, str]) -> None:
@@ -129,14 +129,14 @@ def _warn_of_old_names(replaced: dict[str, str]) -> None:
     print_problem(warning("name_deprecated", old=" ".join(replaced), new=" ".join(replaced.values())))
 
 
-def _check_encoding(words: Sequence[str]) -> None:
+def _reject_undecodable_arguments(words: Sequence[str]) -> None:
     if any("\ud800" <= c <= "\udfff" for word in words for c in word):
         from quorate.model.problems import Refused, error
 
         raise Refused([error("argument_undecodable")])
 
 
-@click.group(cls=LazyNouns, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=LazyRootGroup, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="quorate")
 def main() -> None:
     r"""Manage a failover cluster.
@@ -153,4 +153,4 @@ def main() -> None:
     """
 
 
-prepare(main)
+prepare_command(main)

@@ -12,11 +12,11 @@ if TYPE_CHECKING:
     from quorate.schema.can_run import CanRunRequest
     from quorate.schema.changes import ChangeResponse
 
-NODES_TIMEOUT_S: Final = 4.0
+PREFLIGHT_TIMEOUT_S: Final = 4.0
 """Timeout after which the command continues without the preflight results. The daemon's is shorter."""
 
 
-def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
+def with_preflight_warnings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
     """Add preflight warnings to a response, replacing its less specific warnings about the same properties."""
     told = {("type_misses_something", one.where) for one in found}
     told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
@@ -24,7 +24,7 @@ def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> Change
     return replace(changed, warnings=(*dict.fromkeys(found), *others))
 
 
-def node_warnings(session: Session, question: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:
+def run_preflight(session: Session, request: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:
     """Check whether the nodes could run a resource, and return a warning for each failed prerequisite.
 
     Request errors are ignored, because the cluster rejects the change itself if it is invalid. With `needs_address`,
@@ -36,7 +36,7 @@ def node_warnings(session: Session, question: CanRunRequest, *, needs_address: b
     from quorate.schema.can_run import CanRunResponse
 
     try:
-        answer = session.cluster.request(CanRunResponse, "POST", "can-run", body=question, timeout_s=NODES_TIMEOUT_S)
+        answer = session.cluster.request(CanRunResponse, "POST", "can-run", body=request, timeout_s=PREFLIGHT_TIMEOUT_S)
     except (Refused, Unavailable, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.silent else ():

@@ -49,7 +49,7 @@ def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
     return (own, value) if separator and own in options else ()
 
 
-class Noun(click.Group):
+class PropertyCommandGroup(click.Group):
     """A click group whose commands take properties. It imports the subcommands in `places` lazily."""
 
     command_class: type[click.Command] | None = PropertyCommand

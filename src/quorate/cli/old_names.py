@@ -9,7 +9,7 @@ import click
 from quorate.model.old_names import COMMANDS, OPTIONS
 
 
-def translate(root: click.Command, given: Sequence[str]) -> tuple[list[str], dict[str, str]]:
+def replace_deprecated_names(root: click.Command, given: Sequence[str]) -> tuple[list[str], dict[str, str]]:
     """Replace deprecated 1.x names in the arguments. Return the new arguments and a map of the replacements."""
     words, replaced = list(given), dict[str, str]()
     if matches := [old for old in COMMANDS if words[: len(old.split())] == old.split()]:

@@ -10,21 +10,21 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
-from quorate.cli.session import not_empty
-from quorate.cli.terminal import say
+from quorate.cli.session import reject_empty
+from quorate.cli.terminal import echo
 from quorate.runtime.own_programs import python_module
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements
     from quorate.node.validation.joining import RunningCluster
 
-SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
+DEFAULT_SSH_COMMAND: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 """The default ssh command. With BatchMode, ssh never prompts."""
 
 
-def host_names(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:
+def validate_hosts(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:
     """Reject HOST arguments that ssh would parse as options, which could run arbitrary commands."""
-    if wrong := [host for host in hosts if host.startswith("-") or machine_of(host).startswith("-")]:
+    if wrong := [host for host in hosts if host.startswith("-") or host_name_of(host).startswith("-")]:
         from quorate.model.problems import Refused, error, quoted
 
         raise Refused([error("host_is_option", where="HOST", host=quoted(host)) for host in wrong])
@@ -35,32 +35,38 @@ def ssh_options(function: Callable[..., None]) -> Callable[..., None]:
     """Add the options `--ssh` and `--sudo` to a command."""
     sudo = click.option("--sudo", is_flag=True, help="Become root on each HOST, without a password.")
     words = "Use this command instead of ssh."
-    return sudo(click.option("--ssh", default=SSH, callback=not_empty, metavar="COMMAND", help=words)(function))
+    return sudo(
+        click.option("--ssh", default=DEFAULT_SSH_COMMAND, callback=reject_empty, metavar="COMMAND", help=words)(
+            function
+        )
+    )
 
 
-class Ssh(NamedTuple):
+class SshSettings(NamedTuple):
     """The ssh command and sudo setting with which commands run on other machines."""
 
     command: str
     uses_sudo: bool
 
-    def on(self, host: str, words: Sequence[str]) -> tuple[str, ...]:
+    def command_for(self, host: str, words: Sequence[str]) -> tuple[str, ...]:
         """Return the argv that runs `words` on a host such as root@n1. For this machine, ssh is omitted."""
         sudo = ("sudo", "-n") if self.uses_sudo else ()
-        if machine_of(host) in {socket.gethostname(), "localhost"} and (host == machine_of(host) or os.geteuid() == 0):
+        if host_name_of(host) in {socket.gethostname(), "localhost"} and (
+            host == host_name_of(host) or os.geteuid() == 0
+        ):
             own = python_module("quorate", *words[1:]) if words[0] == "quorate" else words
             return (*(sudo if os.geteuid() else ()), *own)
         return (*shlex.split(self.command), host, "--", *sudo, *map(shlex.quote, words))
 
 
-def machine_of(host: str) -> str:
+def host_name_of(host: str) -> str:
     """Return the host name of `USER@HOST`."""
     return host.rpartition("@")[2]
 
 
-def say_step(text: str) -> None:
+def echo_step(text: str) -> None:
     """Print a progress message to standard error."""
-    say(text, err=True)
+    echo(text, err=True)
 
 
 def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
@@ -68,14 +74,14 @@ def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(word for path in storage for word in ("--storage", path))
 
 
-def answer_words(storage: tuple[str, ...]) -> tuple[str, ...]:
+def responder_arguments(storage: tuple[str, ...]) -> tuple[str, ...]:
     """Return the `quorate` arguments that make a machine serve validation requests on stdin and stdout."""
     return ("validate", "--answer", *storage_options(storage))
 
 
-async def measure(
+async def measure_hosts(
     hosts: tuple[str, ...],
-    ssh: Ssh,
+    ssh: SshSettings,
     storage: tuple[str, ...] = (),
     cluster: RunningCluster | None = None,
     *,
@@ -95,8 +101,9 @@ async def measure(
         facts = await examine_machine(file_paths, storage)
         return Measurements(machines={socket.gethostname(): facts}, storage=dict.fromkeys(storage, ""))
     openings = {
-        machine_of(host): open_command_session(ssh.on(host, ("quorate", *answer_words(storage)))) for host in hosts
+        host_name_of(host): open_command_session(ssh.command_for(host, ("quorate", *responder_arguments(storage))))
+        for host in hosts
     }
     settings = load(file_paths.settings)
-    measured = await measure_machines(openings, settings, say_step, storage=storage, reserves=reserve, cluster=cluster)
-    return replace(measured, logins={machine_of(host): host for host in hosts})
+    measured = await measure_machines(openings, settings, echo_step, storage=storage, reserves=reserve, cluster=cluster)
+    return replace(measured, logins={host_name_of(host): host for host in hosts})

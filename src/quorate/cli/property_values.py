@@ -16,11 +16,11 @@ from quorate.model.resources.node_values import property_of
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
 from quorate.output.property_value import split_list
 
-Find = Callable[[str], PropertyDefinition | None]
+PropertyLookup = Callable[[str], PropertyDefinition | None]
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
-def parse_properties(option: str, given: Iterable[str], find: Find) -> dict[str, PropertyValue]:
+def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) -> dict[str, PropertyValue]:
     """Parse `NAME=VALUE` arguments into typed property values. Raise Refused for a secret property.
 
     `NAME=` without a value restores the default of the property. `find` returns the definition of a property.
@@ -45,7 +45,7 @@ def change_properties(session: Session, kind: str, option: str, given: Iterable[
     session.finish(session.change("PATCH", *path, body=PropertyChange(properties=values)), "changed")
 
 
-def secret_properties(given: Iterable[str], find: Find) -> dict[str, PropertyValue]:
+def read_secret_properties(given: Iterable[str], find: PropertyLookup) -> dict[str, PropertyValue]:
     """Read secret property values from the files in `NAME=FILE` arguments.
 
     A string property gets the first line of its file, and a list property gets every line.

@@ -6,11 +6,11 @@ import sys
 
 import click
 
-from quorate.cli.terminal import say
+from quorate.cli.terminal import echo
 from quorate.model.text.formatting import printable_text
 
 
-def ask(question: str, option: str, *, is_secret: bool = False, twice: bool = False) -> str:
+def prompt(question: str, option: str, *, is_secret: bool = False, twice: bool = False) -> str:
     """Prompt the user, and return the input. With `twice`, the user must enter it twice.
 
     Raise Refused at end of input, as in a script. The error suggests using `option` instead.
@@ -26,5 +26,5 @@ def ask(question: str, option: str, *, is_secret: bool = False, twice: bool = Fa
         if not isinstance(end.__context__, EOFError):
             raise  # the user has interrupted the command
         if not is_secret:
-            say("", err=True)  # end the prompt's line
+            echo("", err=True)  # end the prompt's line
         raise unanswered from None

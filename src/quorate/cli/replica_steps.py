@@ -10,7 +10,7 @@ from functools import partial
 from shlex import quote
 from typing import Final, Literal
 
-from quorate.cli.other_machines import say_step
+from quorate.cli.other_machines import echo_step
 from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
@@ -21,14 +21,14 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaChoice
 from quorate.schema.objects import GroupView, ReplicationView
 
-PROGRESS_S: Final = 3.0
-POLL_S: Final = 0.25
-_ON_THE_WAY: Final = ("answered", "silent", "catching_up")
-_MOVE: Final = ""
+PROGRESS_INTERVAL_S: Final = 3.0
+POLL_INTERVAL_S: Final = 0.25
+_TRANSITIONAL_ROLES: Final = ("answered", "silent", "catching_up")
+_SWITCHOVER: Final = ""
 """The switchover in a list of rolling restart steps. Every other step is the name of a node."""
 
 
-def replicas_of(session: Session, group: str) -> ReplicationView:
+def fetch_replicas(session: Session, group: str) -> ReplicationView:
     """Return the replicas of a group. Raise Refused if it has none."""
     found = session.fetch(GroupView, "groups", group).replication
     if found is None:
@@ -36,18 +36,20 @@ def replicas_of(session: Session, group: str) -> ReplicationView:
     return found
 
 
-def change_replica(session: Session, group: str, node: str, verb: Literal["restart", "rebuild"]) -> ChangeResponse:
+def restart_or_rebuild_replica(
+    session: Session, group: str, node: str, verb: Literal["restart", "rebuild"]
+) -> ChangeResponse:
     """Restart or rebuild the replica on one node, printing its progress. Return the cluster's response."""
     request = partial(session.change, "POST", "groups", group, f"{verb}-replica", body=ReplicaChoice(node=node))
     return asyncio.run(_with_progress(request, Session(as_json=False, endpoint=session.endpoint), group, node))
 
 
-def restart_all(session: Session, group: str) -> ChangeResponse:
+def rolling_restart(session: Session, group: str) -> ChangeResponse:
     """Do a rolling restart: restart each standby, then switch over. Return the last response.
 
     Raise Refused if a step is not possible.
     """
-    found = replicas_of(session, group)
+    found = fetch_replicas(session, group)
     primary = next((one.node for one in found.replicas if one.role == "primary"), "")
     others = [one.node for one in found.replicas if one.node != primary and one.role != "node_down"]
     if stalled := [one for one in found.replicas if one.role == "stalled"]:
@@ -63,43 +65,45 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
     for problem in dict.fromkeys(problem for one in asked for problem in one.warnings):
         print_problem(problem)
     if session.preview:
-        say_step(f"the replicas on {join_names(others)} would restart, one after the other; then:")
+        echo_step(f"the replicas on {join_names(others)} would restart, one after the other; then:")
         return planned
     session.wait_s = session.timeout_s
-    steps = [*others, _MOVE]
+    steps = [*others, _SWITCHOVER]
     try:
         changed = _take_steps(session, group, primary, steps)
     except KeyboardInterrupt:
-        print_problem(_unfinished(group, steps))
+        print_problem(_unfinished_steps_warning(group, steps))
         raise
     if changed.outcome != "pending":
         return changed
-    return replace(changed, problems=(*changed.problems, _unfinished(group, steps)))
+    return replace(changed, problems=(*changed.problems, _unfinished_steps_warning(group, steps)))
 
 
 def _take_steps(session: Session, group: str, primary: str, steps: list[str]) -> ChangeResponse:
     """Run the steps until one does not complete. Completed steps are removed from `steps`, except the last."""
     again = ""
     while True:
-        if steps[0] == _MOVE:
-            say_step(f"moving the primary away from {primary}, which restarts as a replica")
+        if steps[0] == _SWITCHOVER:
+            echo_step(f"moving the primary away from {primary}, which restarts as a replica")
             changed = session.change("POST", "groups", group, "move", body=MoveRequest())
             # A replica can lower a limit such as max_connections only after the primary has done so.
-            replicas = _when_all_follow(session, group).replicas if changed.outcome == "done" else ()
+            replicas = _wait_for_replicas(session, group).replicas if changed.outcome == "done" else ()
             steps += [one.node for one in replicas if one.pending and one.role in {"complete", "asynchronous"}]
             again = " again, because it could not lower a limit before"
         else:
-            say_step(f"restarting the replica on {steps[0]}{again}")
-            changed = change_replica(session, group, steps[0], "restart")
+            echo_step(f"restarting the replica on {steps[0]}{again}")
+            changed = restart_or_rebuild_replica(session, group, steps[0], "restart")
         if changed.outcome != "done" or len(steps) == 1:
             return changed
         del steps[0]
 
 
-def _unfinished(group: str, steps: list[str]) -> Problem:
+def _unfinished_steps_warning(group: str, steps: list[str]) -> Problem:
     name, (current, *later) = quote(group), steps
     commands = [
-        f"quorate group move {name} --wait" if step == _MOVE else f"quorate replica restart {name} --node {step} --wait"
+        f"quorate group move {name} --wait"
+        if step == _SWITCHOVER
+        else f"quorate replica restart {name} --node {step} --wait"
         for step in later
     ]
     advice = (
@@ -107,18 +111,18 @@ def _unfinished(group: str, steps: list[str]) -> Problem:
         *(f"then run: {command}" for command in commands),
         "then see if a replica still needs a restart: quorate status",
     )
-    step = "move of the primary" if current == _MOVE else f"restart of the replica on {current}"
+    step = "move of the primary" if current == _SWITCHOVER else f"restart of the replica on {current}"
     return warning("restart_unfinished", group=group, step=step, steps="; ".join(advice))
 
 
-def _when_all_follow(session: Session, group: str) -> ReplicationView:
+def _wait_for_replicas(session: Session, group: str) -> ReplicationView:
     """Wait until no replica is still catching up with the new primary, or until the timeout."""
     deadline_s = time.monotonic() + session.timeout_s
     while True:
-        found = replicas_of(session, group)
-        if time.monotonic() >= deadline_s or all(one.role not in _ON_THE_WAY for one in found.replicas):
+        found = fetch_replicas(session, group)
+        if time.monotonic() >= deadline_s or all(one.role not in _TRANSITIONAL_ROLES for one in found.replicas):
             return found
-        time.sleep(POLL_S)
+        time.sleep(POLL_INTERVAL_S)
 
 
 def _state(found: ReplicationView, node: str) -> str:
@@ -130,8 +134,8 @@ async def _with_progress(request: Callable[[], ChangeResponse], own: Session, gr
     """`own` is a second session, which polls the replica's state while the request blocks."""
     waiting, said = start_thread(request, daemon=True), "complete"  # Ctrl-C must not wait for this thread
     with contextlib.closing(own):
-        while not (await asyncio.wait({waiting}, timeout=PROGRESS_S))[0]:
+        while not (await asyncio.wait({waiting}, timeout=PROGRESS_INTERVAL_S))[0]:
             with contextlib.suppress(CallFailed, Refused):
-                if (state := _state(await in_thread(replicas_of, own, group), node)) != said:
-                    say_step(f"  {node}: {(said := state)}")
+                if (state := _state(await in_thread(fetch_replicas, own, group), node)) != said:
+                    echo_step(f"  {node}: {(said := state)}")
     return waiting.result()

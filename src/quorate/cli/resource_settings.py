@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.property_values import parse_properties, secret_properties
+from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 
@@ -20,7 +20,7 @@ HEALTH_CHECK_HELP: Final = (
 )
 
 
-def common_options(function: Callable[..., None]) -> Callable[..., None]:
+def common_property_options(function: Callable[..., None]) -> Callable[..., None]:
     """Add one option for each common resource property, such as `--restart-delay-ms` or `--RestartDelay`.
 
     The help shows only `--health-check`. `quorate config show resource` describes all of them.
@@ -34,7 +34,7 @@ def common_options(function: Callable[..., None]) -> Callable[..., None]:
     return function
 
 
-def finder_of_type(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
+def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
     """Return a function that looks up the property definitions of a resource type by name.
 
     The cluster is queried first, because importing a type is slow. If the responding node lacks the type, the local one
@@ -58,7 +58,7 @@ def finder_of_type(session: Session, type_name: str) -> Callable[[str], Property
     return lambda name: known.get(name.casefold()) if name else None
 
 
-def finder_of(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:
+def property_lookup_for_resource(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:
     """Return a function that looks up the property definitions of an existing resource's type by name.
 
     If the resource does not exist, the function always returns None.
@@ -70,10 +70,10 @@ def finder_of(session: Session, name: str) -> Callable[[str], PropertyDefinition
         current = session.fetch(ResourceView, "resources", name)
     except Refused:
         return lambda _: None  # the request that sets the properties reports this error together with all other errors
-    return finder_of_type(session, current.type)
+    return property_lookup_for_type(session, current.type)
 
 
-def resource_properties(
+def parse_resource_properties(
     given: tuple[str, ...],
     secrets: tuple[str, ...],
     options: dict[str, str | None],
@@ -92,4 +92,4 @@ def resource_properties(
     private = parse_properties("--set", [word for word in given if word not in shared], find)
     shared += [f"{name}={text}" for name, text in options.items() if text is not None]
     common = parse_properties("--set", shared, lambda name: find_common(RESOURCE_PROPERTIES, name))
-    return private | secret_properties(secrets, find), common
+    return private | read_secret_properties(secrets, find), common

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final, Literal
 
 from quorate.cli.session import Session
-from quorate.cli.stop_result import node_restarted
+from quorate.cli.stop_result import has_node_restarted
 from quorate.client.errors import CallFailed
 from quorate.model.base import LocalValue
 from quorate.model.problems import Refused, error
@@ -19,7 +19,7 @@ from quorate.schema.nodes import DrainRequest, ResumeRequest
 from quorate.schema.objects import ClusterStatus, NodeView
 from quorate.schema.previews import Preview
 
-POLL_S: Final = 1.0
+POLL_INTERVAL_S: Final = 1.0
 _PLACEHOLDER: Final = re.compile(r"(?<!\$){(\w+)}")
 _QUOTED: Final = re.compile(r"""'[^']*'|"(\\.|[^"\\])*"|\\.""")
 _OPERATOR: Final = re.compile(r"\|\|?|&&?|\d?>>?|<|.*;")
@@ -58,12 +58,12 @@ class RollingUpgrade(LocalValue):
 
     def upgrade(self, node: NodeView) -> None:
         """Upgrade one node. Raise Refused if the cluster would lose redundancy, or if a step fails."""
-        self._until_ready(node.name)
+        self._wait_for_redundancy(node.name)
         self._run(node, self.command)
         if self.then == "nothing":
             return
         if self.then == "continue":
-            self._continue(node.name)
+            self._upgrade_in_place(node.name)
             return
         previous = self.session.fetch(NodeView, "nodes", node.name).incarnation
         if self.reboot:
@@ -71,28 +71,28 @@ class RollingUpgrade(LocalValue):
         else:
             self.say(f"{node.name}: its groups move away, and it restarts")
             self.session.change("POST", "nodes", node.name, "restart")
-        self._wait(node.name, "it is not up again", lambda: node_restarted(self.session, node.name, previous))
+        self._wait(node.name, "it is not up again", lambda: has_node_restarted(self.session, node.name, previous))
         if self.reboot:
             self._resume(node.name)
         self.say(f"{node.name}: up again")
 
-    def _continue(self, name: str) -> None:
+    def _upgrade_in_place(self, name: str) -> None:
         """Raise Refused if the node keeps its previous version."""
         self.say(f"{name}: continues with the installed version; its groups run on")
         self.session.wait_s, began_s = self.timeout_s, time.monotonic()
         changed = self.session.change("POST", "nodes", name, "upgrade")
         if changed.outcome != "done":
             why = "; ".join(problem.what for problem in changed.problems) or "it is still trying"
-            raise _stopped(name, why, began_s)
+            raise _aborted_error(name, why, began_s)
         self.say(f"{name}: upgraded")
 
-    def _until_ready(self, name: str) -> None:
+    def _wait_for_redundancy(self, name: str) -> None:
         why = list[str]()
 
         def is_ready() -> bool:
             status = self.session.fetch(ClusterStatus, "cluster")
             loss = self.session.fetch(Preview, "what-if", "node-loss", name)
-            why[:] = [] if self.accepts_outage else obstacles(status, loss, name)
+            why[:] = [] if self.accepts_outage else upgrade_blockers(status, loss, name)
             return not why
 
         if not _try(is_ready):
@@ -112,13 +112,13 @@ class RollingUpgrade(LocalValue):
                 self._resume(node.name)
             raise
         self.say(f"{node.name}: reboots")
-        subprocess.run(self._words(node, self.reboot), check=False)
+        subprocess.run(self._argv(node, self.reboot), check=False)
 
     def _groups_on(self, name: str) -> tuple[str, ...]:
         return self.session.fetch(NodeView, "nodes", name).groups
 
     def _run(self, node: NodeView, command: str) -> None:
-        words = self._words(node, command)
+        words = self._argv(node, command)
         self.say(f"{node.name}: {shlex.join(words)}")
         try:
             status = subprocess.run(words, check=False).returncode
@@ -127,7 +127,7 @@ class RollingUpgrade(LocalValue):
         if status:
             raise Refused([error("upgrade_command_failed", node=node.name, why=f"exit status {status}")])
 
-    def _words(self, node: NodeView, command: str) -> list[str]:
+    def _argv(self, node: NodeView, command: str) -> list[str]:
         address = next(iter(node.addresses.values()), node.name)
         return [word.replace("{node}", node.name).replace("{address}", address) for word in shlex.split(command)]
 
@@ -139,11 +139,11 @@ class RollingUpgrade(LocalValue):
         began_s = time.monotonic()
         while not _try(condition):
             if time.monotonic() > began_s + self.timeout_s:
-                raise _stopped(name, why() or what, began_s)
-            time.sleep(POLL_S)
+                raise _aborted_error(name, why() or what, began_s)
+            time.sleep(POLL_INTERVAL_S)
 
 
-def _stopped(node: str, why: str, began_s: float) -> Refused:
+def _aborted_error(node: str, why: str, began_s: float) -> Refused:
     return Refused([error("upgrade_stopped", node=node, why=why, seconds=f"{time.monotonic() - began_s:.0f}")])
 
 
@@ -155,7 +155,7 @@ def _try(condition: Callable[[], bool]) -> bool:
         return False
 
 
-def obstacles(status: ClusterStatus, loss: Preview, name: str) -> list[str]:
+def upgrade_blockers(status: ClusterStatus, loss: Preview, name: str) -> list[str]:
     """Return the reasons why a node cannot be taken down now, if any. `loss` predicts its failure."""
     others = [node.name for node in status.nodes if node.name != name and node.state not in {"up", "paused"}]
     found = [f"{join_names(others)} {'is' if len(others) == 1 else 'are'} not up"] if others else []

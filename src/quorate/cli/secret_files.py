@@ -61,7 +61,7 @@ def token_options(function: Callable[..., None]) -> Callable[..., None]:
     return value(of_file(function))
 
 
-def join_token(value: str | None, path: str | None) -> str:
+def read_join_token(value: str | None, path: str | None) -> str:
     """Return the join token from the argument or the file. For `-`, prompt or read standard input.
 
     Raise Refused unless exactly one of them is given.
@@ -71,11 +71,11 @@ def join_token(value: str | None, path: str | None) -> str:
 
         raise Refused([error("token_not_given_once")])
     if value == "-" and sys.stdin.isatty():
-        return questions.ask("Token", "--token-file", is_secret=True)
+        return questions.prompt("Token", "--token-file", is_secret=True)
     return value if value not in {None, "-"} else read_secret("token", path or "-")[0]
 
 
-def pass_phrase_options(function: Callable[..., None]) -> Callable[..., None]:
+def passphrase_options(function: Callable[..., None]) -> Callable[..., None]:
     """Add the options `--passphrase` and `--passphrase-file` to a command."""
     of_file = click.option(
         "--passphrase-file",
@@ -89,7 +89,7 @@ def pass_phrase_options(function: Callable[..., None]) -> Callable[..., None]:
     return of_file(asked(function))
 
 
-def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: bool = False) -> str:
+def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, new: bool = False) -> str:
     """Derive a backup's encryption key from the user's passphrase. Return "" if none is given.
 
     Raise Refused if the passphrase is unusable.
@@ -102,7 +102,7 @@ def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: b
         refuse_options("with --passphrase-file", "ask")
         value = read_secret("--passphrase-file", path)[0]
     elif ask:
-        value = questions.ask("Passphrase", "--passphrase-file", is_secret=True, twice=new)
+        value = questions.prompt("Passphrase", "--passphrase-file", is_secret=True, twice=new)
     else:
         return ""
     try:
@@ -111,7 +111,7 @@ def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: b
         raise Refused([error("pass_phrase_unusable", problem=problem)]) from problem
 
 
-def secrets_in(given: tuple[str, ...]) -> dict[str, str]:
+def read_secret_files(given: tuple[str, ...]) -> dict[str, str]:
     """Read the secrets of `--secret-file NAME=FILE` options: the first line of each file. Raise Refused."""
     return {
         name: read_secret(f"--secret-file {name}", path)[0]

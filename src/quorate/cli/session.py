@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Concatenate, NoReturn, ParamSpec, TypeVar
 import click
 from click.core import ParameterSource
 
-from quorate.cli.amounts import Amount
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.terminal import print_page, say, say_json
+from quorate.cli.amounts import QuantityType
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.terminal import echo, echo_json, print_page
 
 if TYPE_CHECKING:
     from quorate.client import Cluster
@@ -30,7 +30,7 @@ R = TypeVar("R")
 T = TypeVar("T")
 V = TypeVar("V", bound="Value")
 
-SERVICE_RESTART_S = 20.0
+DAEMON_RESTART_TIMEOUT_S = 20.0
 """How long to retry requests while the daemon of an upgraded node restarts."""
 
 
@@ -56,13 +56,13 @@ class Session:
     def cluster(self) -> Cluster:
         """Return the client for the cluster, creating it on first use."""
         if self._cluster is None:
-            from quorate.cli.wait_for_service import wait_for_service
+            from quorate.cli.wait_for_service import wait_for_daemon
             from quorate.client import Cluster
             from quorate.client.endpoints import find_endpoints, local_socket
             from quorate.node.config.paths import FilePaths
 
             if local_socket(self.endpoint) is not None:
-                wait_for_service(FilePaths.from_environment())
+                wait_for_daemon(FilePaths.from_environment())
             self._cluster = Cluster(find_endpoints(self.endpoint), retry_for_s=self.retry_for_s, on_outdated=self._warn)
         return self._cluster
 
@@ -74,9 +74,9 @@ class Session:
             self.warns_if_outdated = False
             print_problem(replace(outdated, severity=Severity.WARNING))
 
-    def fetch(self, answer: type[V], *path: str, query: dict[str, str] | None = None) -> V:
+    def fetch(self, response_type: type[V], *path: str, query: dict[str, str] | None = None) -> V:
         """Send a GET request to the API route `path` (after `/v1`), and return the decoded response."""
-        return self.cluster.fetch(answer, *path, query=query)
+        return self.cluster.fetch(response_type, *path, query=query)
 
     def change(
         self,
@@ -102,7 +102,7 @@ class Session:
             wait_s=self.wait_s,
         ).response
 
-    def only_reads(self, condition: str, *names: str) -> None:
+    def mark_read_only(self, condition: str, *names: str) -> None:
         """Mark this invocation of a modifying command as read-only.
 
         Raise Refused if it has an option that only applies to changes, such as --wait, or one of those in `names`.
@@ -125,7 +125,7 @@ class Session:
         """Print a value as JSON with every field."""
         from quorate.model.base import with_all_fields
 
-        say_json(with_all_fields(value), indent=2)
+        echo_json(with_all_fields(value), indent=2)
 
     def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
         """Print the outcome of a change, and exit with the matching status.
@@ -140,13 +140,13 @@ class Session:
             if changed.preview is not None:
                 self.show(changed.preview)
             elif not changed.changed and changed.outcome in {"accepted", "done"}:
-                say(f"{changed.name}: no change needed")
+                echo(f"{changed.name}: no change needed")
             else:
                 words = {"done": done, "accepted": begun or done, "pending": "not complete yet", "failed": failed}
-                say(f"{changed.name}: {words.get(changed.outcome, changed.outcome)}")
-        sys.exit({"failed": Exit.FAILED, "pending": Exit.PENDING}.get(changed.outcome, Exit.OK))
+                echo(f"{changed.name}: {words.get(changed.outcome, changed.outcome)}")
+        sys.exit({"failed": ExitStatus.FAILED, "pending": ExitStatus.PENDING}.get(changed.outcome, ExitStatus.OK))
 
-    def fail(self, problems: Iterable[Problem], status: Exit) -> NoReturn:
+    def fail(self, problems: Iterable[Problem], status: ExitStatus) -> NoReturn:
         """Print all problems, and exit with this exit status."""
         content = tuple(problems)
         if self.as_json:
@@ -166,20 +166,20 @@ class Session:
 def print_problem(problem: Problem) -> None:
     """Print an error or warning to standard error, with its code, location and remedy."""
     where = f" at {problem.where}" if problem.where else ""
-    say(f"{problem.severity.value}: {problem.what} [{problem.code}{where}]", err=True)
+    echo(f"{problem.severity.value}: {problem.what} [{problem.code}{where}]", err=True)
     if problem.remedy:
-        say(f"  → {problem.remedy}", err=True)
+        echo(f"  → {problem.remedy}", err=True)
     if problem.override:
-        say(f"  → to continue anyway, use {problem.override}", err=True)
+        echo(f"  → to continue anyway, use {problem.override}", err=True)
 
 
-def _run(session: Session, function: Callable[[], R]) -> R:
+def _run_with_error_handling(session: Session, function: Callable[[], R]) -> R:
     try:
         return function()
     except Exception as failure:
-        from quorate.cli.failures import problems_of
+        from quorate.cli.failures import classify_exception
 
-        found = problems_of(failure)
+        found = classify_exception(failure)
         if found is None:
             raise
         session.fail(*found)
@@ -189,7 +189,7 @@ def _run(session: Session, function: Callable[[], R]) -> R:
         session.close()
 
 
-def not_empty(context: click.Context, parameter: click.Parameter, value: T) -> T:
+def reject_empty(context: click.Context, parameter: click.Parameter, value: T) -> T:
     """A click callback that rejects an empty value for an option whose absence has a meaning.
 
     An empty value usually comes from an unset shell variable. In a list of names, `$A,$B` then becomes a comma.
@@ -207,7 +207,7 @@ _JSON = click.option("--json", "as_json", is_flag=True, help="Print the result a
 _ENDPOINT = click.option(
     "--endpoint",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="URL",
     help="Connect to this node, such as https://ADDRESS:7400. Default: this machine, or the saved context.",
 )
@@ -224,23 +224,23 @@ _TIMEOUT = click.option(
     "timeout_s",
     default="60s",
     show_default=True,
-    type=Amount("s", 3600, is_whole=False),
+    type=QuantityType("s", 3600, is_whole=False),
     help="Timeout for --wait. When it expires, the exit status is 3.",
 )
 
 
-def reads(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def read_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a read-only command: add `--json` and `--endpoint`, and pass it a `Session`."""
 
     @functools.wraps(function)
     def command(as_json: bool, endpoint: str, *args: P.args, **kwargs: P.kwargs) -> None:
         session = Session(as_json=as_json, endpoint=endpoint, warns_if_outdated=True)
-        _run(session, lambda: function(session, *args, **kwargs))
+        _run_with_error_handling(session, lambda: function(session, *args, **kwargs))
 
     return _JSON(_ENDPOINT(command))
 
 
-def changes(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def change_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a modifying command: add `--dry-run`, `--wait` and other options, and pass it a `Session`."""
 
     @functools.wraps(function)
@@ -259,29 +259,29 @@ def changes(function: Callable[Concatenate[Session, P], None]) -> Callable[..., 
             as_json=as_json, endpoint=endpoint, reason=reason, preview=preview, timeout_s=timeout_s, wait_s=wait_s
         )
         session.warns_if_outdated = preview  # without the cluster database, a real change fails anyway
-        _run(session, lambda: function(session, *args, **kwargs))
+        _run_with_error_handling(session, lambda: function(session, *args, **kwargs))
 
     return _PREVIEW(_JSON(_ENDPOINT(_REASON(_WAIT(_TIMEOUT(command))))))
 
 
-def shows_live(function: Callable[[Session], None]) -> Callable[..., None]:
+def fullscreen_command(function: Callable[[Session], None]) -> Callable[..., None]:
     """Decorate a full-screen command: add `--endpoint` but not `--json`, and pass it a `Session`."""
 
     @functools.wraps(function)
     def command(endpoint: str) -> None:
         session = Session(as_json=False, endpoint=endpoint)
-        _run(session, lambda: function(session))
+        _run_with_error_handling(session, lambda: function(session))
 
     return _ENDPOINT(command)
 
 
-def ignore_agent(function: Callable[..., None]) -> Callable[..., None]:
+def ignore_agent_option(function: Callable[..., None]) -> Callable[..., None]:
     """Add the option `--ignore-agent`, which overrides a resource agent's rejection of the properties."""
     words = "Continue even if an agent or a node rejects the resource, or lacks the unit."
     return click.option("--ignore-agent", "ignore_agent", is_flag=True, help=words)(function)
 
 
-def ignore_locked(function: Callable[..., None]) -> Callable[..., None]:
+def ignore_locked_option(function: Callable[..., None]) -> Callable[..., None]:
     """Add the option `--ignore-locked`, which overrides a lock that a resource holds, e.g. during a backup."""
     words = "Run the command even if a resource forbids it with a lock, for example during a backup of its data."
     return click.option("--ignore-locked", is_flag=True, help=words)(function)
@@ -310,7 +310,7 @@ def chosen_flag(**flags: bool) -> str:
     return first
 
 
-def required(value: T | None, argument: str) -> T:
+def require_argument(value: T | None, argument: str) -> T:
     """Return an argument that only some forms of a command need. Raise Refused if it is missing."""
     if value is None:
         from quorate.model.problems import Refused, error
@@ -319,13 +319,13 @@ def required(value: T | None, argument: str) -> T:
     return value
 
 
-def local(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def local_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a command that needs no cluster connection: add `--json`, and pass it a `Session`."""
 
     @functools.wraps(function)
     def command(as_json: bool, *args: P.args, **kwargs: P.kwargs) -> None:
         session = Session(as_json=as_json)
-        _run(session, lambda: function(session, *args, **kwargs))
+        _run_with_error_handling(session, lambda: function(session, *args, **kwargs))
 
     return _JSON(command)
 

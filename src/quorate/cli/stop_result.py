@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from quorate.client import CallFailed
     from quorate.schema.changes import ChangeResponse
 
-POLL_S: Final = 0.2
+POLL_INTERVAL_S: Final = 0.2
 
 
-def finish_after(session: Session, changed: ChangeResponse, done: str, has_ended: Callable[[], bool]) -> NoReturn:
+def wait_and_finish(session: Session, changed: ChangeResponse, done: str, has_ended: Callable[[], bool]) -> NoReturn:
     """Poll until `has_ended` returns True or the timeout expires. Then print the result and exit."""
     from quorate.model.base import replace
 
@@ -28,11 +28,11 @@ def finish_after(session: Session, changed: ChangeResponse, done: str, has_ended
     while time.monotonic() < end:
         if has_ended():
             session.finish(replace(changed, outcome="done"), done)
-        time.sleep(POLL_S)
+        time.sleep(POLL_INTERVAL_S)
     session.finish(replace(changed, outcome="pending"), done)
 
 
-def node_ended(session: Session, *, here: bool) -> bool:
+def has_node_stopped(session: Session, *, here: bool) -> bool:
     """Return True if the node that this session talks to has stopped. `here` means that it is local."""
     from quorate.client import CallFailed
     from quorate.schema.objects import WhoAmI
@@ -40,11 +40,11 @@ def node_ended(session: Session, *, here: bool) -> bool:
     try:
         session.fetch(WhoAmI, "me")
     except CallFailed as problem:
-        return has_stopped(problem, here=here)
+        return error_proves_stopped(problem, here=here)
     return False
 
 
-def node_restarted(session: Session, name: str, previous: str) -> bool:
+def has_node_restarted(session: Session, name: str, previous: str) -> bool:
     """Return True if the node has rejoined the cluster since its incarnation `previous`."""
     from quorate.client import CallFailed
     from quorate.schema.objects import NodeView
@@ -56,7 +56,7 @@ def node_restarted(session: Session, name: str, previous: str) -> bool:
     return node.incarnation != previous and node.state in {"up", "paused", "draining"}
 
 
-def has_stopped(problem: CallFailed, *, here: bool) -> bool:
+def error_proves_stopped(problem: CallFailed, *, here: bool) -> bool:
     """Return True if a failed request proves that the node has stopped. `here` means that it is local."""
     from quorate.client import NoConnection
     from quorate.node.config.paths import FilePaths

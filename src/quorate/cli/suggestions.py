@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.model.problems import similar_name
 
-_SAME_MEANING: Final = (
+_SYNONYMS: Final = (
     ("delete", "evict", "destroy", "revoke", "unregister", "leave", "remove", "rm", "del"),
     ("list", "show", "ls", "status", "get", "config"),
     ("show", "describe", "info", "inspect"),
@@ -22,7 +22,7 @@ _SAME_MEANING: Final = (
     ("restart", "reboot", "reload"),
 )
 """Groups of synonymous subcommand names. The first one that exists is suggested."""
-ELSEWHERE: Final = {
+EQUIVALENT_COMMANDS: Final = {
     **{verb: f"group {verb} GROUP" for verb in ("start", "stop", "restart", "move")},
     **dict.fromkeys(("cluster status", "cluster show", "cluster state", "mon", "list", "show", "info"), "status"),
     **dict.fromkeys(("log", "resource log", "resource logs", "group log", "group logs"), "logs NAME"),
@@ -48,15 +48,15 @@ ELSEWHERE: Final = {
 """Maps commands that do not exist to their equivalents, both without the leading `quorate`."""
 
 
-def suggestion(noun: str, word: str, known: Collection[str], typed: Collection[str]) -> str:
+def suggest_command(noun: str, word: str, known: Collection[str], typed: Collection[str]) -> str:
     """Suggest a command for the unknown subcommand `word` of `quorate NOUN`, or return "".
 
     `noun` is empty at the top level. `known` are the valid subcommands, and `typed` is the whole command line.
     """
     if word == "property" and (mode := next((one for one in typed if one.startswith("maintenance-mode=")), "")):
         return "quorate cluster maintenance" + " --off" * mode.endswith(("=", "=false"))
-    if meant := ELSEWHERE.get(f"{noun} {word}".strip()):
+    if meant := EQUIVALENT_COMMANDS.get(f"{noun} {word}".strip()):
         return f"quorate {meant}"
-    same = (verb for verbs in _SAME_MEANING if noun and word in verbs for verb in verbs if verb in known)
+    same = (verb for verbs in _SYNONYMS if noun and word in verbs for verb in verbs if verb in known)
     found = next(same, "") or similar_name(word, known)
     return " ".join(filter(None, ("quorate", noun, found))) if found else ""

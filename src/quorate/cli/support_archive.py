@@ -33,7 +33,7 @@ from quorate.schema.support import LogPart, LogRequest, MachineDescription
 
 T = TypeVar("T")
 
-ANSWERS: Final[tuple[tuple[str, type[Value]], ...]] = (
+COLLECTED_API_PATHS: Final[tuple[tuple[str, type[Value]], ...]] = (
     ("cluster", ClusterStatus),
     ("resources", ResourceList),
     ("quorum", QuorumView),
@@ -62,12 +62,12 @@ class SupportArchive(MutableState):
     files: dict[str, bytes] = {}
     missing: list[str] = []
     """What could not be collected, with the reason."""
-    clocks: dict[str, float] = {}
+    clock_offsets_s: dict[str, float] = {}
     """How far the clock of each node is ahead of this machine's clock, in seconds."""
 
     def collect(self) -> None:
         """Fetch diagnostics from the cluster and all nodes. Failed requests are recorded in `missing`."""
-        for name, kind in ANSWERS:
+        for name, kind in COLLECTED_API_PATHS:
             self.report(f"asking for {name}")
             if (answer := self._try(name, lambda name=name, kind=kind: self.cluster.fetch(kind, name))) is None:  # type: ignore[misc]
                 continue
@@ -77,7 +77,7 @@ class SupportArchive(MutableState):
             self.report(f"asking {node.name}, {number + 1} of {len(status.nodes)}")
             self._try(node.name, lambda node=node: self._collect_node(node.name, len(status.nodes)))  # type: ignore[misc]
         self.files["timeline.txt"] = "".join(self._timeline()).encode()
-        self.files["README.txt"] = self._contents(status).encode()
+        self.files["README.txt"] = self._readme(status).encode()
 
     def _try(self, what: str, ask: Callable[[], T]) -> T | None:
         try:
@@ -89,7 +89,7 @@ class SupportArchive(MutableState):
     def _collect_node(self, node: str, nodes: int) -> None:
         began_s = now_s()
         machine = self.cluster.request(MachineDescription, "GET", "nodes", node, "machine")
-        self.clocks[node] = machine.time_s - (began_s + now_s()) / 2
+        self.clock_offsets_s[node] = machine.time_s - (began_s + now_s()) / 2
         for name, text in machine.facts.items():
             self.files[f"{node}/{name}"] = text.encode()
         left, ends = self.limit_bytes // nodes, {log.name: log.size_bytes for log in machine.logs}
@@ -116,13 +116,13 @@ class SupportArchive(MutableState):
             if log not in {"service.log", "service.log.1", "journal.log"}:
                 continue
             for line in text.splitlines():
-                if (found := _entry(line)) is not None:
-                    lines.append((found[0] - self.clocks[node], node, found[1]))
-        width = max(map(len, self.clocks), default=0)
+                if (found := _parse_log_line(line)) is not None:
+                    lines.append((found[0] - self.clock_offsets_s[node], node, found[1]))
+        width = max(map(len, self.clock_offsets_s), default=0)
         for at_s, node, words in sorted(lines, key=lambda line: line[:2]):
             yield f"{datetime.fromtimestamp(at_s, UTC):%Y-%m-%d %H:%M:%S.%f}  {node:{width}}  {words}\n"
 
-    def _contents(self, status: ClusterStatus) -> str:
+    def _readme(self, status: ClusterStatus) -> str:
         lines = [f"Support archive of cluster {status.name}, made {datetime.now(UTC):%Y-%m-%d %H:%M} UTC.", ""]
         lines += [
             "Stored secrets and private keys were replaced by ***, where Quorate could recognise them.",
@@ -132,7 +132,7 @@ class SupportArchive(MutableState):
         ]
         lines += [f"{name:40} {len(content):>10} bytes" for name, content in sorted(self.files.items())]
         lines += ["", "Clocks, compared with the machine on which this archive was made:"]
-        lines += [f"  {node}: {offset_s:+.3f} s" for node, offset_s in self.clocks.items()]
+        lines += [f"  {node}: {offset_s:+.3f} s" for node, offset_s in self.clock_offsets_s.items()]
         if self.missing:
             lines += ["", "Missing:", *(f"  {line}" for line in self.missing)]
         return "\n".join(lines) + "\n"
@@ -153,7 +153,11 @@ class SupportArchive(MutableState):
     def summary(self) -> str:
         """Return a one-line summary with the numbers of nodes, files and timeline lines."""
         lines = self.files.get("timeline.txt", b"").count(b"\n")
-        found = (pluralize(len(self.clocks), "node"), pluralize(len(self.files), "file"), pluralize(lines, "line"))
+        found = (
+            pluralize(len(self.clock_offsets_s), "node"),
+            pluralize(len(self.files), "file"),
+            pluralize(lines, "line"),
+        )
         return f"{', '.join(found)} in the timeline"
 
 
@@ -162,7 +166,7 @@ def now_s() -> float:
     return datetime.now(UTC).timestamp()
 
 
-def _entry(line: bytes) -> tuple[float, str] | None:
+def _parse_log_line(line: bytes) -> tuple[float, str] | None:
     """Return the time and text of a daemon's or sentinel's log line, or None for any other line."""
     try:
         if not line.startswith(b"{"):
@@ -178,5 +182,5 @@ def _entry(line: bytes) -> tuple[float, str] | None:
 
 
 def _began_before(text: bytes, since_s: float) -> bool:
-    first = next((found for line in text.splitlines()[:50] if (found := _entry(line)) is not None), None)
+    first = next((found for line in text.splitlines()[:50] if (found := _parse_log_line(line)) is not None), None)
     return first is not None and first[0] < since_s

@@ -33,20 +33,20 @@ _ASCII: Final = "quorate_ascii"
 """An alias of ASCII. If a stream's encoding is named ASCII, click assumes a misconfiguration and writes UTF-8."""
 
 
-def say(text: str, *, err: bool = False) -> None:
+def echo(text: str, *, err: bool = False) -> None:
     """Print one line, with control characters sanitized."""
     click.echo(printable_text(text), err=err)
 
 
-def write_file_text(text: str) -> None:
+def echo_file_content(text: str) -> None:
     """Write a file's content to standard output. It is sanitized only for a terminal, so pipes get it intact."""
     if sys.stdout.isatty():
-        say(text.rstrip("\n"))
+        echo(text.rstrip("\n"))
     else:
         click.echo(text.encode(), nl=False)
 
 
-def say_json(value: object, indent: int | None = None, *, err: bool = False) -> None:
+def echo_json(value: object, indent: int | None = None, *, err: bool = False) -> None:
     """Print a value as JSON, in ASCII."""
     click.echo(json.dumps(value, indent=indent).replace("\x7f", "\\u007f"), err=err)
 
@@ -59,10 +59,10 @@ def print_page(page: Page) -> None:
         print_colored(page)
     else:
         for line in plain_lines(page):
-            say(line)
+            echo(line)
 
 
-def say_progress(text: str) -> None:
+def echo_progress(text: str) -> None:
     """Overwrite the current line of standard error with a progress message, if it is a terminal."""
     if sys.stderr.isatty():
         click.echo(f"\r{printable_text(text)}", nl=False, err=True)
@@ -79,7 +79,7 @@ def replace_unprintable_characters() -> None:
             stream.reconfigure(encoding=_ASCII if plain else None, errors=_ERRORS)
 
 
-def keep_columns() -> None:
+def use_fixed_width_replacements() -> None:
     """Make stderr replace each unencodable character by exactly one other, so that columns stay aligned."""
     codecs.register_error(_ERRORS_ON_SCREEN, _replaced_one_by_one)
     if isinstance(sys.stderr, io.TextIOWrapper):  # textual draws on standard error

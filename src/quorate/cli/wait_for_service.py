@@ -16,17 +16,19 @@ if TYPE_CHECKING:
     from quorate.node.config.paths import FilePaths
 
 START_TIMEOUT_S: Final = 10.0
-ASK_AGAIN_S: Final = 0.05
+POLL_INTERVAL_S: Final = 0.05
 
 
-def wait_for_service(file_paths: FilePaths, *, pause: Callable[[float], None] = time.sleep) -> None:
+def wait_for_daemon(file_paths: FilePaths, *, pause: Callable[[float], None] = time.sleep) -> None:
     """Wait until the local daemon accepts connections, at most `START_TIMEOUT_S`, if a node runs here."""
     attempts = 0
     while (
-        not _listens(file_paths.daemon_socket) and attempts * ASK_AGAIN_S < START_TIMEOUT_S and _node_runs(file_paths)
+        not _listens(file_paths.daemon_socket)
+        and attempts * POLL_INTERVAL_S < START_TIMEOUT_S
+        and _node_runs(file_paths)
     ):
         attempts += 1
-        pause(ASK_AGAIN_S)
+        pause(POLL_INTERVAL_S)
 
 
 def _listens(path: Path) -> bool:
@@ -44,12 +46,12 @@ def _node_runs(file_paths: FilePaths) -> bool:
     from quorate.node.hardening import is_locked
 
     try:
-        return is_locked(file_paths.sentinel_lock) or (file_paths.identity.exists() and _systemd_starts_it())
+        return is_locked(file_paths.sentinel_lock) or (file_paths.identity.exists() and _is_unit_active())
     except PermissionError:
         return False  # a user without this permission uses a client context instead
 
 
-def _systemd_starts_it() -> bool:
+def _is_unit_active() -> bool:
     """Covers the time before the sentinel has its lock: after `systemctl start`, a crash or a drill."""
     from quorate.runtime.child_programs import ChildProgram
 

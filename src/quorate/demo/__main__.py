@@ -15,9 +15,9 @@ import time
 from pathlib import Path
 from typing import NoReturn
 
-from quorate.cli.exit_statuses import Exit
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.session import print_problem
-from quorate.cli.terminal import replace_unprintable_characters, say
+from quorate.cli.terminal import echo, replace_unprintable_characters
 from quorate.demo.run import LAB, SLACK_MS, Demo, WebServerDemo
 from quorate.demo.services import Services
 from quorate.demo.two_nodes import TwoNodes
@@ -128,17 +128,17 @@ def main() -> int:
     if reason := why_no_namespaces():
         if chosen.systemd:
             print_problem(error("demo_without_namespaces", reason=reason))
-            return Exit.REFUSED
-        say(f"Left out: {chosen.skipped_on_loopback}. The nodes run on loopback, because {reason}.")
-        say("To see every scene, run the demo with sudo on a Linux host or VM, or as root in a privileged container.")
-        say("")
+            return ExitStatus.REFUSED
+        echo(f"Left out: {chosen.skipped_on_loopback}. The nodes run on loopback, because {reason}.")
+        echo("To see every scene, run the demo with sudo on a Linux host or VM, or as root in a privileged container.")
+        echo("")
     return _run(chosen, options.profile, keep=options.keep)
 
 
 def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
     directory: Path = default_directory(LAB)
     if destroy_lab(directory):
-        say(f"The lab {LAB} of an earlier run was removed.")
+        echo(f"The lab {LAB} of an earlier run was removed.")
     demo: Demo | None = None
     try:
         demo = chosen(profile)
@@ -155,19 +155,19 @@ def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
     except BaseException:
         destroy_lab(directory)
         with contextlib.suppress(OSError):  # the terminal may be gone
-            say("The demo was interrupted, and has removed its lab.")
+            echo("The demo was interrupted, and has removed its lab.")
         raise
     if not keep:
         destroy_lab(directory)
     if demo is None or demo.failures:
-        say(f"FAILED: {'; '.join(demo.failures) if demo else 'the lab could not be created'}")
+        echo(f"FAILED: {'; '.join(demo.failures) if demo else 'the lab could not be created'}")
         return 1
-    say("All checks passed.")
+    echo("All checks passed.")
     if keep:
-        say("The cluster is still running. Try:")
+        echo("The cluster is still running. Try:")
         sudo = "sudo " if os.geteuid() == 0 and "SUDO_USER" in os.environ else ""
         for words in ("exec 1 -- quorate status", "exec 1 -- quorate explain group web", "power off 2", "down"):
-            say(f"  {sudo}.venv/bin/quorate lab {words}")
+            echo(f"  {sudo}.venv/bin/quorate lab {words}")
     return 0
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from quorate.cli.terminal import say
+from quorate.cli.terminal import echo
 from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab
@@ -49,13 +49,13 @@ class Demo:
 
     def say(self, text: str) -> None:
         """Print a timeline line, with the time since the start."""
-        say(f"{time.monotonic() - self.began:6.1f} s  {text}")
+        echo(f"{time.monotonic() - self.began:6.1f} s  {text}")
 
     def check(self, what: str, *, passed: bool) -> None:
         """Print whether a check passed, and record it if it failed."""
         if not passed:
             self.failures.append(what)
-        say(f"            {'PASS' if passed else 'FAIL'}  {what}")
+        echo(f"            {'PASS' if passed else 'FAIL'}  {what}")
 
     def read_takeover_bound(self) -> None:
         """Compute and print the maximum downtime after a node failure."""
@@ -96,7 +96,7 @@ class WebServerDemo(Demo):
         self, title: str, action: Callable[[], float | None], *, max_outage_ms: float, changes: bool = True
     ) -> None:
         """Run one step of the demo. Print the duration of each phase, and the downtime."""
-        say("")
+        echo("")
         self.say(title)
         began_s = boot_time_s()
         began_s = action() or began_s
@@ -105,15 +105,15 @@ class WebServerDemo(Demo):
         result = self.scenario.measure_outage(began_s, 0.4 if changes else 1.5)
         entries = failover_phases.read_logs(self.scenario.lab.directory, began_s)
         if changes and result.phases is not None:
-            say(f"            time: {result.phases.describe()}")
+            echo(f"            time: {result.phases.describe()}")
         elif changes:
-            say(f"            time: {failover_phases.describe_restart(entries, began_s)}")
+            echo(f"            time: {failover_phases.describe_restart(entries, began_s)}")
         else:
             is_changed = any(entry.event in {"assignment", "group changing"} for entry in entries)
             self.check("no resource was stopped or started", passed=not is_changed)
         for sentence in self._explanation():
-            say(f"            {sentence}")
-        say(
+            echo(f"            {sentence}")
+        echo(
             f"            service interrupted for {result.outage_ms:.0f} ms"
             f" ({result.node_before or 'no node'} → {result.node_after or 'no node'})"
         )
@@ -142,7 +142,7 @@ class WebServerDemo(Demo):
             self.steps()
         probes = outages.read_probes(scenario.record_path)
         both = outages.find_split_brain(probes)
-        say("")
+        echo("")
         self.say(f"{len(probes)} probes in total")
         self.check("two nodes never responded at the same time", passed=not both)
 

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from quorate.cli.terminal import say
+from quorate.cli.terminal import echo
 from quorate.demo.run import SLACK_MS, Demo
 from quorate.lab import backends, outages
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
@@ -216,7 +216,7 @@ class Services(Demo):
 
     def _step(self, title: str, act: Callable[[], float], services: tuple[Service, ...], max_outage_ms: float) -> None:
         """Inject a failure, wait until all services respond again, and print the downtime of each."""
-        say("")
+        echo("")
         self.say(title)
         before = self._owners()
         began_s = act()
@@ -257,7 +257,7 @@ class Services(Demo):
         self.say("all nodes are up again")
 
     def _check_at_the_end(self) -> None:
-        say("")
+        echo("")
         for service in (WEB, SITE):
             probes = self._probes(service)
             held = not outages.find_split_brain(probes)

@@ -13,7 +13,7 @@ from typing import Final
 import click
 from command_tree import COMMANDS, GROUPS
 
-from quorate.cli.main import NOUNS
+from quorate.cli.main import COMMAND_NAMES
 from quorate.model import old_names
 
 ROOT: Final = Path(__file__).parents[3]
@@ -50,7 +50,7 @@ def changelog() -> str:
 
 def _section(path: str) -> Iterator[str]:
     command = COMMANDS[path]
-    yield f"{'##' if path in NOUNS else '###'} `quorate {path}`"
+    yield f"{'##' if path in COMMAND_NAMES else '###'} `quorate {path}`"
     if path not in GROUPS and (arguments := command.collect_usage_pieces(click.Context(command))[1:]):
         yield f"Arguments: `{' '.join(arguments)}`"
     for paragraph in cleandoc(command.help or "").split("\n\n"):

@@ -22,9 +22,9 @@ from pages.type_reference_page import PAGE
 
 from quorate import client, model, wire
 from quorate.api.openapi.document import build_openapi_document
-from quorate.cli.exit_statuses import Exit
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.main import main
-from quorate.cli.old_names import translate
+from quorate.cli.old_names import replace_deprecated_names
 from quorate.core.authority.messages import Unsettled
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue, MutableState
@@ -64,8 +64,8 @@ def renamed(before: Names) -> Names:
         if not place.startswith("quorate "):
             found[place] = names
             continue
-        _, path = leaf_of(translate(main, place.split()[1:])[0])
-        options = {translate(main, [*path, name])[0][-1] for name in names}
+        _, path = leaf_of(replace_deprecated_names(main, place.split()[1:])[0])
+        options = {replace_deprecated_names(main, [*path, name])[0][-1] for name in names}
         found.setdefault(" ".join(("quorate", *path)), set()).update(options)
     return found
 
@@ -109,7 +109,7 @@ def _api() -> Places:
 
 
 def _monitoring() -> Places:
-    yield "exit statuses", (f"{status.name}={status.value}" for status in Exit)
+    yield "exit statuses", (f"{status.name}={status.value}" for status in ExitStatus)
     yield "metrics", re.findall(r"^\| `(quorate_\w+)", (PAGE.parents[1] / "howto/metrics.md").read_text(), re.MULTILINE)
 
 

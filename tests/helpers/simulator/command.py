@@ -15,7 +15,7 @@ from typing import Final
 import click
 
 from quorate.cli.session import refuse_options
-from quorate.cli.terminal import say, say_json, say_progress
+from quorate.cli.terminal import echo, echo_json, echo_progress
 from quorate.model.text.formatting import pluralize
 from simulator.broken_rules.rules import BrokenRule
 from simulator.random_cluster import draw, draw_with_few_voters, draw_with_silences, draw_with_storage
@@ -139,8 +139,8 @@ def simulate(
         refuse_options("with --seed", "seeds", "first", "workers", "as_json")
         result = _run_seed((seed, broken_rule or "", kind or "cluster"), trace=trace)
         for line in result.log:
-            say(line)
-        say(f"seed {seed}: {result.problem or 'every check passed'}")
+            echo(line)
+        echo(f"seed {seed}: {result.problem or 'every check passed'}")
         sys.exit(1 if result.problem else 0)
     refuse_options("without --seed", "trace")
     jobs = [(number, broken_rule or "", kind or "cluster") for number in range(first, first + seeds)]
@@ -154,13 +154,13 @@ def simulate(
             if result.problem:
                 failures.append(result)
                 command = replay_command(result.seed, kind=kind or "", broken_rule=broken_rule or "")
-                say(f"seed {result.seed}: {result.problem}\n  → see every step: {command}", err=True)
-            say_progress(f"{done} of {seeds} seeds, {len(failures)} failed")
+                echo(f"seed {result.seed}: {result.problem}\n  → see every step: {command}", err=True)
+            echo_progress(f"{done} of {seeds} seeds, {len(failures)} failed")
     _print(seeds, counts, failures, virtual_s, real_s, as_json=as_json)
     rare_branches = [branch for branch in BRANCHES if counts[branch] * 1000 < MIN_BRANCH_USES * seeds]
     if not kind and seeds >= MIN_SEEDS and rare_branches:
         names = ", ".join(f"{name} (rule {rule})" for rule, name in rare_branches)
-        say(f"too rarely used: {names}\n  → change how often each fault occurs, in simulator/profiles.py", err=True)
+        echo(f"too rarely used: {names}\n  → change how often each fault occurs, in simulator/profiles.py", err=True)
     sys.exit(1 if failures or (not kind and seeds >= MIN_SEEDS and rare_branches) else 0)
 
 
@@ -176,11 +176,11 @@ def _print(
     branch_uses = {f"{rule} {branch}": count for (rule, branch), count in sorted(counts.items()) if rule}
     if as_json:
         failed = [failure.seed for failure in failures]
-        say_json({"seeds": seeds, "failed": failed, "branch_uses": branch_uses, "virtual_s": virtual_s})
+        echo_json({"seeds": seeds, "failed": failed, "branch_uses": branch_uses, "virtual_s": virtual_s})
         return
-    say(
+    echo(
         f"{pluralize(seeds, 'seed')}, {len(failures)} failed;"
         f" {virtual_s / max(real_s, 1e-9):.0f} simulated seconds per second"
     )
     for branch, count in branch_uses.items():
-        say(f"  rule {branch}: {count}")
+        echo(f"  rule {branch}: {count}")

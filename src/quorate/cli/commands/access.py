@@ -7,11 +7,11 @@ from pathlib import Path
 
 import click
 
-from quorate.cli.amounts import Amount
-from quorate.cli.questions import ask
+from quorate.cli.amounts import QuantityType
+from quorate.cli.questions import prompt
 from quorate.cli.secret_files import read_secret
-from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
-from quorate.cli.terminal import say
+from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
+from quorate.cli.terminal import echo
 
 _ROLE = click.option(
     "--role",
@@ -36,7 +36,7 @@ def user() -> None:
 @click.option(
     "--valid-for",
     "days",
-    type=Amount("d"),
+    type=QuantityType("d"),
     default="365d",
     show_default=True,
     help="How long the certificate is valid.",
@@ -45,11 +45,11 @@ def user() -> None:
     "--directory",
     "folder",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="DIR",
     help="Write the certificate and its key into this new directory. Default: ./CLUSTER-USER.",
 )
-@reads
+@read_command
 def certificate(session: Session, name: str, role: str, days: int, folder: str) -> None:
     r"""Issue a client certificate for a user.
 
@@ -89,8 +89,8 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
         )
     from quorate.output.times import plain_time
 
-    say(f"{name} can use cluster {issued.cluster} with the role {role} until {plain_time(issued.expires_at)} UTC")
-    say(
+    echo(f"{name} can use cluster {issued.cluster} with the role {role} until {plain_time(issued.expires_at)} UTC")
+    echo(
         f"next: copy the directory {directory_path} to ~/.config/quorate/profiles on the machine of {name}, "
         "then delete "
         f"it here"
@@ -99,7 +99,7 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
 
 @user.command("list")
 @click.option("--sessions", is_flag=True, help="List the open sessions of the web console instead.")
-@reads
+@read_command
 def list_users(session: Session, sessions: bool) -> None:
     r"""List all users with their roles, or their sessions.
 
@@ -116,7 +116,7 @@ def list_users(session: Session, sessions: bool) -> None:
 @user.command("revoke")
 @click.argument("name", metavar="USER|ID")
 @click.option("--session", "is_session", is_flag=True, help="Only sign out the console session with this ID or prefix.")
-@changes
+@change_command
 def revoke_user(session: Session, name: str, is_session: bool) -> None:
     r"""Revoke a user's access, or one session.
 
@@ -142,11 +142,11 @@ def revoke_user(session: Session, name: str, is_session: bool) -> None:
 )
 @click.option(
     "--password-file",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="FILE",
     help="Read the password from this file. `-`: standard input, even if it is not a terminal.",
 )
-@changes
+@change_command
 def password(session: Session, name: str, role: str | None, password_file: str | None) -> None:
     r"""Set a password for the web console.
 
@@ -162,14 +162,14 @@ def password(session: Session, name: str, role: str | None, password_file: str |
     given = (
         read_secret("--password-file", path)[0]
         if path is not None
-        else ask("Password", "--password-file", is_secret=True, twice=True)
+        else prompt("Password", "--password-file", is_secret=True, twice=True)
     )
     body = PasswordRequest(password=given, role=role or "")
     session.finish(session.change("PUT", "users", name, "password", body=body), "has a new password")
 
 
 @click.command()
-@reads
+@read_command
 def console(session: Session) -> None:
     r"""Show the addresses of the web console, with a link that signs you in.
 
@@ -185,8 +185,8 @@ def console(session: Session) -> None:
     if session.as_json:
         return session.print_json({"addresses": made.addresses, "code": made.code, "lasts_s": made.lasts_s})
     for address in made.addresses:
-        say(f"{address}/sign-in?code={made.code}")
-    say(f"next: open one of these links within {made.lasts_s:.0f} s; it works once")
+        echo(f"{address}/sign-in?code={made.code}")
+    echo(f"next: open one of these links within {made.lasts_s:.0f} s; it works once")
 
 
 @click.group()
@@ -199,11 +199,16 @@ def token() -> None:
 
 @token.command()
 @click.option(
-    "--valid-for", "hours", type=Amount("h"), default="24h", show_default=True, help="How long the token is valid."
+    "--valid-for",
+    "hours",
+    type=QuantityType("h"),
+    default="24h",
+    show_default=True,
+    help="How long the token is valid.",
 )
 @click.option("--witness", is_flag=True, help="Create a token for a witness host instead of a node.")
 @click.option("--quiet", is_flag=True, help="Print only the token.")
-@reads
+@read_command
 def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
     r"""Create a token with which one machine can join.
 
@@ -220,20 +225,20 @@ def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
         refuse_options("with --quiet", "as_json")
     made = session.cluster.request(NewToken, "POST", "tokens", body=TokenRequest(hours=hours, witness=witness))
     if quiet:
-        say(made.token)
+        echo(made.token)
     else:
         session.show(made)
         if not session.as_json:
             joining = (
                 "witness join - --address ADDRESS" if witness else "node join - && sudo systemctl enable --now quorate"
             )
-            say("")
-            say("On the new machine, run:")
-            say(f"  echo {made.token} | sudo quorate {joining}")
+            echo("")
+            echo("On the new machine, run:")
+            echo(f"  echo {made.token} | sudo quorate {joining}")
 
 
 @token.command("list")
-@reads
+@read_command
 def list_tokens(session: Session) -> None:
     r"""List tokens with their IDs and states.
 
@@ -251,7 +256,7 @@ def list_tokens(session: Session) -> None:
 
 @token.command("revoke")
 @click.argument("id")
-@changes
+@change_command
 def revoke_token(session: Session, id: str) -> None:  # noqa: A002 - what a person reads in the usage line
     r"""Revoke a token, so that no machine can join with it.
 

@@ -7,19 +7,19 @@ from typing import Final
 
 import click
 
-from quorate.cli.amounts import Amount
-from quorate.cli.session import Session, changes, refuse_options
+from quorate.cli.amounts import QuantityType
+from quorate.cli.session import Session, change_command, refuse_options
 
-IN_MAINTENANCE: Final = defaultdict(
+MAINTENANCE_MESSAGES: Final = defaultdict(
     lambda: "in maintenance; the cluster does not start, restart or move groups automatically",
     resources="in maintenance; failed health checks are ignored until maintenance ends or the group leaves the node",
 )
 """The message that is printed when maintenance mode starts, by kind of object."""
 
-FOR_OPTION = click.option(
+DURATION_OPTION = click.option(
     "--for",
     "for_s",
-    type=Amount("s"),
+    type=QuantityType("s"),
     default=0,
     help="End the maintenance automatically after this time, for example 90s, 30min, 4h or 2d. Without --for, the "
     "maintenance lasts until you run the command with --off.",
@@ -35,14 +35,14 @@ def set_maintenance(session: Session, kind: str, name: str, for_s: int, *, off: 
         refuse_options("with --off", "for_s")
     path = (kind, name, "maintenance") if name else (kind, "maintenance")
     changed = session.change("POST", *path, body=MaintenanceRequest(on=not off, for_s=for_s))
-    session.finish(changed, "maintenance has ended" if off else IN_MAINTENANCE[kind])
+    session.finish(changed, "maintenance has ended" if off else MAINTENANCE_MESSAGES[kind])
 
 
 @click.command("maintenance")
 @click.argument("name", metavar="GROUP")
-@FOR_OPTION
+@DURATION_OPTION
 @OFF_OPTION
-@changes
+@change_command
 def of_group(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a group.
 
@@ -59,9 +59,9 @@ def of_group(session: Session, name: str, for_s: int, off: bool) -> None:
 
 @click.command("maintenance")
 @click.argument("name", metavar="RESOURCE")
-@FOR_OPTION
+@DURATION_OPTION
 @OFF_OPTION
-@changes
+@change_command
 def of_resource(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a resource.
 
@@ -80,9 +80,9 @@ def of_resource(session: Session, name: str, for_s: int, off: bool) -> None:
 
 @click.command("maintenance")
 @click.argument("name", metavar="NODE")
-@FOR_OPTION
+@DURATION_OPTION
 @OFF_OPTION
-@changes
+@change_command
 def of_node(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a node.
 
@@ -98,9 +98,9 @@ def of_node(session: Session, name: str, for_s: int, off: bool) -> None:
 
 
 @click.command("maintenance")
-@FOR_OPTION
+@DURATION_OPTION
 @OFF_OPTION
-@changes
+@change_command
 def of_cluster(session: Session, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of the whole cluster.
 

@@ -11,9 +11,9 @@ from textual.content import Content
 from textual.widgets import Footer, Input, Static
 
 from quorate.cli.top.dialogs import ActionMenu, ChangeDialog, TextDialog, problem_lines
-from quorate.cli.top.feed import Feed
+from quorate.cli.top.feed import ClusterFeed
 from quorate.cli.top.row_list import RowList
-from quorate.cli.top.rows import SIGNS, Place, rows_of
+from quorate.cli.top.rows import STATE_ICONS, ViewScope, build_rows
 from quorate.client import AsyncCluster, CallFailed
 from quorate.client.async_link import AsyncLink
 from quorate.client.connection import Connection
@@ -37,18 +37,18 @@ from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
-AGE_S: Final = 1.0
+AGE_REFRESH_INTERVAL_S: Final = 1.0
 """The interval at which the displayed age of the data is refreshed."""
-WIDE_COLUMNS: Final = 120
+WIDE_LAYOUT_MIN_COLUMNS: Final = 120
 """The terminal width from which the three status indicators fit on one line."""
-TALL_LINES: Final = 30
+TALL_LAYOUT_MIN_LINES: Final = 30
 """The terminal height from which more of the latest changes are shown."""
-EXPLANATIONS: Final[dict[Kind, type[Value]]] = {
+EXPLANATION_TYPES: Final[dict[Kind, type[Value]]] = {
     "groups": GroupExplanation,
     "nodes": NodeExplanation,
     "resources": ResourceExplanation,
 }
-KEYS: Final = """\
+KEY_HELP_TEXT: Final = """\
 ↑ ↓           select a row (also j and k)
 Tab           go to the nodes, or to the groups
 Enter         show the resources of a group, the groups of a node, or why a resource is in its state
@@ -68,7 +68,7 @@ With the mouse: click a row to select it, and click it twice to open it. The rig
 """
 
 
-class Top(App[None]):
+class TopApp(App[None]):
     """The Textual application of `quorate top`."""
 
     ENABLE_COMMAND_PALETTE = False
@@ -110,9 +110,9 @@ class Top(App[None]):
         self.theme = "ansi-dark"
         self._connection = Connection(find_endpoints(endpoint), AsyncLink, 0.0)
         self._cluster = AsyncCluster(self._connection)
-        self._feed = Feed(self._cluster, self._show)
-        self._place = Place()
-        self._seen = (0, 0)
+        self._feed = ClusterFeed(self._cluster, self._show)
+        self._scope = ViewScope()
+        self._shown_position = (0, 0)
         """The generation and revision of the cluster database that the screen shows."""
 
     @override
@@ -129,7 +129,7 @@ class Top(App[None]):
     def on_mount(self) -> None:
         """Start fetching the cluster's state in the background."""
         self.run_worker(self._feed.run())
-        self.set_interval(AGE_S, self._show_title)
+        self.set_interval(AGE_REFRESH_INTERVAL_S, self._show_title)
 
     async def on_unmount(self) -> None:
         """Close the connection to the cluster."""
@@ -144,13 +144,15 @@ class Top(App[None]):
             return
         self._show_rows()
         as_of = summary.status.as_of
-        if self._seen != (as_of.generation, as_of.revision):
-            self._seen = as_of.generation, as_of.revision
+        if self._shown_position != (as_of.generation, as_of.revision):
+            self._shown_position = as_of.generation, as_of.revision
             if isinstance(self.screen, ChangeDialog):
-                self.screen.look()
-        changes = self._feed.answers.changes if self._feed.answers is not None else None
+                self.screen.refresh_preview()
+        changes = self._feed.state.changes if self._feed.state is not None else None
         if changes is not None:
-            lines = latest_lines(summary.clock, changes, summary.incidents)[: 3 if self.size.height < TALL_LINES else 6]
+            lines = latest_lines(summary.clock, changes, summary.incidents)[
+                : 3 if self.size.height < TALL_LAYOUT_MIN_LINES else 6
+            ]
             latest = [Content.assemble(("LATEST", "bold"))]
             latest += [Content(printable_text(f"{one.at}  {one.what}  {one.more}")) for one in lines]
             self.query_one("#latest", Static).update(Content("\n").join(latest))
@@ -163,7 +165,7 @@ class Top(App[None]):
         title.update(Content(self._title(summary)))
         title.set_class(summary.is_old, "is-old")
         self.query_one(RowList).set_class(summary.is_old, "is-old")
-        self.query_one("#answers", Static).update(self._answers(summary))
+        self.query_one("#answers", Static).update(self._indicators(summary))
 
     def _title(self, summary: ClusterSummary) -> str:
         status, as_of = summary.status, summary.status.as_of
@@ -172,10 +174,10 @@ class Top(App[None]):
         if summary.is_old:
             return f"{as_of.answered_by} has no majority, and what you see is {summary.age_s:.0f} s old."
         counts = f"{pluralize(len(status.nodes), 'node')}, {pluralize(len(status.groups), 'group')}"
-        where = f"{status.name} / {self._place.name}" if self._place.name else f"{status.name}   {counts}"
+        where = f"{status.name} / {self._scope.name}" if self._scope.name else f"{status.name}   {counts}"
         return printable_text(f"{where}   {summary.freshness}")
 
-    def _answers(self, summary: ClusterSummary) -> Content:
+    def _indicators(self, summary: ClusterSummary) -> Content:
         calm = Indicator("off", "Nothing else at risk") if summary.missing else Indicator("on", "Nothing at risk")
         risk = risk_indicator(summary.forecast) or calm
         if self._feed.forecast is None:
@@ -183,11 +185,11 @@ class Top(App[None]):
         last = incident_indicator(summary.incidents, summary.clock) or Indicator("on", "No failures yet")
         parts = list[Content]()
         for one in (served_indicator(summary.status), checks_indicator(summary.status) or risk, last):
-            character, style = SIGNS["old" if summary.is_old else one.sign]
+            character, style = STATE_ICONS["old" if summary.is_old else one.sign]
             words = printable_text(f"{one.name} {one.words}".strip())
             parts.append(Content.assemble((character, style), f" {words}"))
         gap, width = Content("   "), self.size.width - 2
-        if self.size.width >= WIDE_COLUMNS:
+        if self.size.width >= WIDE_LAYOUT_MIN_COLUMNS:
             return gap.join(parts).truncate(width, ellipsis=True)
         # The number of lines depends on the width alone, so that the rows below stay where they are.
         lines = [gap.join([parts[0], parts[2]]), parts[1]]
@@ -196,7 +198,7 @@ class Top(App[None]):
     def _show_rows(self, *, from_above: bool = False) -> None:
         if (summary := self._feed.summary()) is not None:
             text = self.query_one("#filter", Input).value
-            self.query_one(RowList).show(rows_of(summary, self._place, text), from_above=from_above)
+            self.query_one(RowList).show(build_rows(summary, self._scope, text), from_above=from_above)
 
     # ---------------------------------------------------------------- user input
 
@@ -217,10 +219,10 @@ class Top(App[None]):
         if row.kind == "resources":
             self.action_explain()
         else:
-            self._go_to(Place(row.kind, row.name))
+            self._go_to(ViewScope(row.kind, row.name))
 
-    def _go_to(self, place: Place) -> None:
-        self._place = place
+    def _go_to(self, place: ViewScope) -> None:
+        self._scope = place
         self.query_one("#filter", Input).value = ""
         self._show_rows(from_above=True)
 
@@ -231,8 +233,8 @@ class Top(App[None]):
             field.value = ""
             field.remove_class("is-open")
             self.query_one(RowList).focus()
-        elif self._place != Place():
-            self._go_to(Place())
+        elif self._scope != ViewScope():
+            self._go_to(ViewScope())
 
     def action_filter(self) -> None:
         """Open the input field that filters the rows."""
@@ -252,7 +254,7 @@ class Top(App[None]):
 
     async def action_keys(self) -> None:
         """Show the key bindings."""
-        await self.push_screen(TextDialog("Keys", KEYS))
+        await self.push_screen(TextDialog("Keys", KEY_HELP_TEXT))
 
     def action_explain(self) -> None:
         """Show why the selected node, group or resource is in its state."""
@@ -262,36 +264,38 @@ class Top(App[None]):
 
     async def _explain(self, kind: Kind, name: str) -> None:
         try:
-            found = await self._cluster.fetch(EXPLANATIONS[kind], kind, name, "explanation")
+            found = await self._cluster.fetch(EXPLANATION_TYPES[kind], kind, name, "explanation")
         except (CallFailed, Refused) as failure:
             await self.push_screen(TextDialog(name, "\n".join(problem_lines(one).plain for one in failure.problems)))
             return
         await self.push_screen(TextDialog(f"Explanation of {kind[:-1]} {name}", "\n".join(plain_lines(page_of(found)))))
 
-    @on(RowList.Acted)
+    @on(RowList.MenuRequested)
     async def action_act(self) -> None:
         """Open the action menu for the selected node, group or resource."""
         row = self.query_one(RowList).selected
         if row is not None and row.kind is not None:
             kind, name = row.kind, row.name
-            await self.push_screen(ActionMenu(kind, name), lambda verb: self._ask(kind, name, verb or ""))
+            await self.push_screen(
+                ActionMenu(kind, name), lambda verb: self._open_action_dialog(kind, name, verb or "")
+            )
 
     def action_move(self) -> None:
         """Open the dialog that moves the selected group."""
         row = self.query_one(RowList).selected
         if row is not None and row.kind == "groups":
-            self._ask(row.kind, row.name, "move")
+            self._open_action_dialog(row.kind, row.name, "move")
 
-    def _ask(self, kind: Kind, name: str, verb: str) -> None:
+    def _open_action_dialog(self, kind: Kind, name: str, verb: str) -> None:
         summary = self._feed.summary()
         if not verb or summary is None:
             return
         others = tuple(node.name for node in summary.status.nodes if node.state == "up" and node.name != name)
         title = ACTIONS[kind, verb].title.replace("{}", name)
         dialog = ChangeDialog(self._cluster, kind, name, verb, others)
-        _ = self.push_screen(dialog, lambda answer: self._report(title, answer))
+        _ = self.push_screen(dialog, lambda answer: self._notify_outcome(title, answer))
 
-    def _report(self, title: str, answer: ChangeResponse | None) -> None:
+    def _notify_outcome(self, title: str, answer: ChangeResponse | None) -> None:
         if answer is None:
             return
         words = {"done": "done", "accepted": "begun", "pending": "begun, and not complete yet", "failed": "failed"}

@@ -15,7 +15,7 @@ from textual.screen import ModalScreen
 from textual.widgets import Button, Input, Label, OptionList, Select, Static
 from textual.widgets.option_list import Option
 
-from quorate.cli.top.rows import SIGNS
+from quorate.cli.top.rows import STATE_ICONS
 from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.text.formatting import printable_text
@@ -25,13 +25,13 @@ from quorate.schema.changes import ChangeResponse
 
 R = TypeVar("R")
 
-MAX_COLUMNS: Final = 120
+MAX_DIALOG_COLUMNS: Final = 120
 """The maximum width of a dialog."""
-EDGE_COLUMNS: Final = 8
+DIALOG_MARGIN_COLUMNS: Final = 8
 """The columns that a dialog needs for borders, padding and the scrollbar."""
 
 
-def wrapped(text: str, width: int) -> str:
+def wrap_text(text: str, width: int) -> str:
     """Wrap long lines, with continuation lines indented to the last table column or the list item's text."""
     found = list[str]()
     for line in text.splitlines():
@@ -43,7 +43,7 @@ def wrapped(text: str, width: int) -> str:
 
 def problem_lines(problem: Problem) -> Content:
     """Format an error or warning, with its remedies, for a dialog."""
-    what = Content.assemble((f"{SIGNS['risk'][0]} {printable_text(problem.what)}", "$warning"))
+    what = Content.assemble((f"{STATE_ICONS['risk'][0]} {printable_text(problem.what)}", "$warning"))
     remedies = [printable_text(problem.remedy)] if problem.remedy else []
     remedies += [f"to continue anyway, use {problem.override}"] if problem.override else []
     return Content("\n").join([what, *(Content(f"  → {remedy}") for remedy in remedies)])
@@ -72,7 +72,9 @@ class TextDialog(Dialog[None]):
         with Vertical(classes="dialog") as box:
             box.border_title, box.border_subtitle = Content(self._title), Content("Esc: close")
             with VerticalScroll():
-                yield Static(Content(wrapped(self._text, min(self.app.size.width, MAX_COLUMNS) - EDGE_COLUMNS)))
+                yield Static(
+                    Content(wrap_text(self._text, min(self.app.size.width, MAX_DIALOG_COLUMNS) - DIALOG_MARGIN_COLUMNS))
+                )
 
     def action_close(self) -> None:
         """Close the dialog."""
@@ -129,7 +131,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         self._cluster, self._kind, self._object, self._verb = cluster, kind, name, verb
         self._action = ACTIONS[kind, verb]
         self._choices = self._action.choices(other_nodes)
-        self._seen = ""
+        self._preview_digest = ""
         self._is_applying = False
 
     @override
@@ -162,10 +164,10 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
 
     @on(Select.Changed)
     @on(Input.Changed)
-    def look(self) -> None:
+    def refresh_preview(self) -> None:
         """Fetch a new preview of the action's effects."""
         if not self._is_applying:
-            self.run_worker(self._look, exclusive=True)  # type: ignore[arg-type] # it takes a coroutine function
+            self.run_worker(self._load_preview, exclusive=True)  # type: ignore[arg-type] # it takes a coroutine function
 
     @on(Input.Submitted)
     def leave_reason(self) -> None:
@@ -193,14 +195,14 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
 
     def on_mount(self) -> None:
         """Fetch the preview for the default options."""
-        self.look()
+        self.refresh_preview()
 
     @property
     def _form(self) -> dict[str, str]:
         chosen = {str(select.id): str(select.value) for select in self.query(Select)}
         return {**chosen, "reason": self.query_one("#reason", Input).value.strip()}
 
-    async def _ask(self, form: dict[str, str], *, wait_s: float | None = None, **query: str) -> ChangeResponse:
+    async def _send(self, form: dict[str, str], *, wait_s: float | None = None, **query: str) -> ChangeResponse:
         change = await self._cluster.change(
             self._action.method,
             *action_path(self._kind, self._object, self._verb),
@@ -212,51 +214,51 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         )
         return change.response
 
-    async def _look(self, notice: str = "") -> None:
+    async def _load_preview(self, notice: str = "") -> None:
         form = self._form
         command = command_line(self._kind, self._object, self._verb, self._action, form)
         self.query_one("#command", Static).update(Content.assemble(("The same as a command: ", "dim"), command))
         try:
-            answer = await self._ask(form)
+            answer = await self._send(form)
         except (CallFailed, Refused) as failure:
             self._show_problems(failure.problems)
             return
-        self._show(answer, notice)
+        self._show_preview(answer, notice)
 
     async def _apply(self) -> None:
         form = self._form
         try:
-            self.close(await self._ask(form, wait_s=1.0, if_preview=self._seen))
+            self.close(await self._send(form, wait_s=1.0, if_preview=self._preview_digest))
         except (CallFailed, Refused) as failure:
             if any(problem.code == "preview_outdated" for problem in failure.problems):
-                await self._look("The cluster has changed meanwhile. Nothing was done. Look again.")
+                await self._load_preview("The cluster has changed meanwhile. Nothing was done. Look again.")
             else:
                 self._show_problems(failure.problems)
         finally:
             self._is_applying = False
 
-    def _show(self, answer: ChangeResponse, notice: str) -> None:
+    def _show_preview(self, answer: ChangeResponse, notice: str) -> None:
         if answer.preview is None:
             return
-        self._seen = answer.preview.digest
+        self._preview_digest = answer.preview.digest
         parts = [Content.assemble((notice, "bold $warning"))] if notice else []
-        width = min(self.app.size.width, MAX_COLUMNS) - EDGE_COLUMNS
+        width = min(self.app.size.width, MAX_DIALOG_COLUMNS) - DIALOG_MARGIN_COLUMNS
         parts += [_consequences(consequences(answer.preview), width), *map(problem_lines, answer.warnings)]
         self.query_one("#consequences", Static).update(Content("\n").join(parts))
         self.query_one("#apply").disabled = False
 
     def _show_problems(self, problems: tuple[Problem, ...]) -> None:
-        self._seen = ""
+        self._preview_digest = ""
         lines = [Content.assemble(("This is not possible now:", "bold")), *map(problem_lines, problems)]
         self.query_one("#consequences", Static).update(Content("\n").join(lines))
         self.query_one("#apply").disabled = True
 
 
 def _consequences(found: Consequences, width: int) -> Content:
-    character, style = SIGNS["risk" if found.is_bad else "on"]
+    character, style = STATE_ICONS["risk" if found.is_bad else "on"]
     lines = [Content.assemble((f"{character} ", style), (printable_text(found.summary), "bold"))]
     for row in found.rows:
         lines.append(Content.assemble(f"  {row.group}: ", (row.goes, "bold $warning" if row.is_bad else "bold")))
-        lines += [Content.assemble((wrapped(f"    {printable_text(row.why)}", width), "dim"))] if row.why else []
+        lines += [Content.assemble((wrap_text(f"    {printable_text(row.why)}", width), "dim"))] if row.why else []
     lines += [Content(f"  {name}: {words}") for name, words in found.facts]
     return Content("\n").join(lines)

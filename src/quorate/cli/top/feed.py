@@ -25,17 +25,17 @@ from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import AsOf, ClusterStatus, NodeList, WhoAmI
 from quorate.schema.previews import Forecast
 
-CHECK_S: Final = 1.0
+FRESHNESS_CHECK_INTERVAL_S: Final = 1.0
 """The interval between checks that the displayed state is current."""
-RETRY_S: Final = 0.5
-READ_SHARE: Final = 0.25
+RETRY_INTERVAL_S: Final = 0.5
+REFRESH_TIME_SHARE: Final = 0.25
 """Maximum fraction of a node's time that refreshes may use. In large clusters, one takes seconds."""
-FORECAST_SHARE: Final = 0.1
-ANSWER_TIMEOUT_S: Final = 5.0
+FORECAST_TIME_SHARE: Final = 0.1
+FRESHNESS_CHECK_TIMEOUT_S: Final = 5.0
 """Timeout of the freshness check, after which the connection is considered lost."""
 
 
-class Answers(LocalValue):
+class FetchedState(LocalValue):
     """The API responses of the last full refresh."""
 
     status: ClusterStatus
@@ -46,14 +46,14 @@ class Answers(LocalValue):
     """The monotonic time when `status` was last known to be the current state."""
 
 
-class Feed:
+class ClusterFeed:
     """Fetches the cluster state for `quorate top` in the background. Use it from one event loop."""
 
     def __init__(self, cluster: AsyncCluster, updated: Callable[[], None]) -> None:
         """Initialize the feed without fetching yet. `updated` is called whenever its data changes."""
         self._cluster, self._updated = cluster, updated
         self._changed, self._is_new = asyncio.Event(), asyncio.Event()
-        self.answers: Answers | None = None
+        self.state: FetchedState | None = None
         self.forecast: Forecast | None = None
         """The predicted effects of each possible failure. None until the first forecast has arrived."""
         self.problems: tuple[Problem, ...] = ()
@@ -61,7 +61,7 @@ class Feed:
 
     def summary(self) -> ClusterSummary | None:
         """Return the cluster summary with its current age, or None before the first response."""
-        known = self.answers
+        known = self.state
         if known is None:
             return None
         status, as_of = known.status, known.status.as_of
@@ -74,36 +74,36 @@ class Feed:
     async def run(self) -> None:
         """Keep fetching the cluster's state, forecast and events until canceled."""
         async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._read())
-            tasks.create_task(self._forecast())
-            tasks.create_task(self._follow())
+            tasks.create_task(self._refresh_loop())
+            tasks.create_task(self._forecast_loop())
+            tasks.create_task(self._watch_events())
 
-    async def _read(self) -> None:
+    async def _refresh_loop(self) -> None:
         while True:
             self._changed.clear()
             try:
-                self.answers, self.problems = await _read_everything(self._cluster), ()
+                self.state, self.problems = await _read_everything(self._cluster), ()
                 self._is_new.set()
                 self._updated()
-                await asyncio.sleep((time.monotonic() - self.answers.read_s) * (1 / READ_SHARE - 1))
-                while not await _is_set(self._changed, CHECK_S) and await self._is_current():
+                await asyncio.sleep((time.monotonic() - self.state.read_s) * (1 / REFRESH_TIME_SHARE - 1))
+                while not await _wait_for_event(self._changed, FRESHNESS_CHECK_INTERVAL_S) and await self._is_current():
                     self._updated()
             except (CallFailed, Refused) as failure:
                 self.problems = tuple(failure.problems)
                 self._updated()
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(RETRY_INTERVAL_S)
 
     async def _is_current(self) -> bool:
         """Fetch only the node list, and return True if nothing has changed since the last full refresh."""
-        found = await self._cluster.fetch(NodeList, "nodes", timeout_s=ANSWER_TIMEOUT_S)
-        assert self.answers is not None
-        status = self.answers.status
+        found = await self._cluster.fetch(NodeList, "nodes", timeout_s=FRESHNESS_CHECK_TIMEOUT_S)
+        assert self.state is not None
+        status = self.state.status
         if _position(found.as_of) != _position(status.as_of) or found.nodes != status.nodes:
             return False
-        self.answers = replace(self.answers, status=with_fields(status, as_of=found.as_of), read_s=time.monotonic())
+        self.state = replace(self.state, status=with_fields(status, as_of=found.as_of), read_s=time.monotonic())
         return True
 
-    async def _forecast(self) -> None:
+    async def _forecast_loop(self) -> None:
         while True:
             await self._is_new.wait()
             self._is_new.clear()
@@ -111,20 +111,20 @@ class Feed:
             with contextlib.suppress(CallFailed, Refused):  # the other requests report the failure
                 self.forecast = await self._cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S)
                 self._updated()
-            await asyncio.sleep((time.monotonic() - began_s) * (1 / FORECAST_SHARE - 1))
+            await asyncio.sleep((time.monotonic() - began_s) * (1 / FORECAST_TIME_SHARE - 1))
 
-    async def _follow(self) -> None:
+    async def _watch_events(self) -> None:
         while True:
             with contextlib.suppress(CallFailed, Refused):  # the other requests report the failure
                 async for _ in self._cluster.watch():
                     self._changed.set()
-            await asyncio.sleep(RETRY_S)
+            await asyncio.sleep(RETRY_INTERVAL_S)
 
 
-async def _read_everything(cluster: AsyncCluster) -> Answers:
+async def _read_everything(cluster: AsyncCluster) -> FetchedState:
     me = await cluster.fetch(WhoAmI, "me")  # not timed: it includes the connection setup
     began_s = time.monotonic()
-    return Answers(
+    return FetchedState(
         status=await cluster.status(),
         me=me,
         incidents=await cluster.fetch(IncidentList, "incidents"),
@@ -137,7 +137,7 @@ def _position(as_of: AsOf) -> tuple[str, int, int]:
     return as_of.answered_by, as_of.generation, as_of.revision
 
 
-async def _is_set(event: asyncio.Event, timeout_s: float) -> bool:
+async def _wait_for_event(event: asyncio.Event, timeout_s: float) -> bool:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(timeout_s):
             return await event.wait()

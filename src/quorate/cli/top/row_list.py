@@ -17,8 +17,8 @@ from textual.visual import Visual
 from quorate.cli.top.rows import Row
 from quorate.runtime.overriding import override
 
-GAP: Final = "  "
-RIGHT_BUTTON: Final = 3
+COLUMN_GAP: Final = "  "
+RIGHT_MOUSE_BUTTON: Final = 3
 
 
 class RowList(ScrollView, can_focus=True):
@@ -44,7 +44,7 @@ class RowList(ScrollView, can_focus=True):
     class Opened(Message):
         """Posted when the user opens the selected row."""
 
-    class Acted(Message):
+    class MenuRequested(Message):
         """Posted when the user requests the action menu for the selected row."""
 
     def __init__(self) -> None:
@@ -86,25 +86,25 @@ class RowList(ScrollView, can_focus=True):
         if at >= len(self._rows):
             return Strip.blank(width, self.rich_style)
         row, is_selected = self._rows[at], at == self._at and self.selected is not None
-        parts = ["▸ " if is_selected else GAP]
+        parts = ["▸ " if is_selected else COLUMN_GAP]
         line = Content(parts[0])
-        for cell, room in zip(row.cells, self._fitting(width - len(GAP)), strict=True):
+        for cell, room in zip(row.cells, self._column_widths(width - len(COLUMN_GAP)), strict=True):
             # In the selected row, colors would become blocks. Stale rows are gray.
             text = Content(cell.text).truncate(room, ellipsis=True, pad=True)
             line += (
                 text
                 if is_selected or self.has_class("is-old")
                 else text.stylize(cell.style, 0, 1 if cell.is_quiet else None)
-            ) + GAP
+            ) + COLUMN_GAP
         line = line.truncate(width, pad=True)
         if is_selected:
             line = line.stylize("bold reverse" if self.has_focus else "bold")
         return Visual.to_strips(self, line, width, 1, self.visual_style)[0]
 
-    def _fitting(self, room: int) -> list[int]:
+    def _column_widths(self, room: int) -> list[int]:
         """The widest columns shrink until all fit."""
         widths = list(self._widths)
-        excess = sum(widths) + len(GAP) * len(widths) - room
+        excess = sum(widths) + len(COLUMN_GAP) * len(widths) - room
         while excess > 0 and max(widths) > 1:
             widths[widths.index(max(widths))] -= 1
             excess -= 1
@@ -153,8 +153,8 @@ class RowList(ScrollView, can_focus=True):
         if at >= len(self._rows) or self._rows[at].kind is None:
             return
         self._move_to(at, 1)
-        if event.button == RIGHT_BUTTON:
-            self.post_message(self.Acted())
+        if event.button == RIGHT_MOUSE_BUTTON:
+            self.post_message(self.MenuRequested())
         elif event.chain > 1:
             self.action_open()
 

@@ -13,7 +13,7 @@ from quorate.output.cluster_summary import ClusterSummary, is_served, next_owner
 from quorate.output.instances import location_text, runs_on
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 
-SIGNS: Final = {
+STATE_ICONS: Final = {
     "on": ("●", "$success"),
     "off": ("○", "dim"),
     "half": ("◐", "$primary"),
@@ -46,7 +46,7 @@ class Row(LocalValue):
     """A full sentence about the object, because cells are truncated on a narrow screen."""
 
 
-class Place(LocalValue):
+class ViewScope(LocalValue):
     """What `quorate top` currently lists: the whole cluster, or the contents of one node or group."""
 
     kind: Kind | None = None
@@ -56,16 +56,16 @@ class Place(LocalValue):
 _EMPTY: Final = Row((Cell(""),) * 5)
 
 
-def rows_of(summary: ClusterSummary, place: Place, text: str) -> tuple[Row, ...]:
+def build_rows(summary: ClusterSummary, scope: ViewScope, text: str) -> tuple[Row, ...]:
     """Return the table rows for the cluster, a node or a group, filtered to those that contain `text`."""
     status, wanted = summary.status, text.casefold()
-    if place.kind == "groups":
-        resources = next((group.resources for group in status.groups if group.name == place.name), ())
+    if scope.kind == "groups":
+        resources = next((group.resources for group in status.groups if group.name == scope.name), ())
         found = [
             (_heading("resource", "state", "type", "since", "reason"), [_resource(summary, one) for one in resources])
         ]
-    elif place.kind == "nodes":
-        found = [_groups(summary, (group for group in status.groups if runs_on(group, place.name)))]
+    elif scope.kind == "nodes":
+        found = [_groups(summary, (group for group in status.groups if runs_on(group, scope.name)))]
     else:
         nodes = [_node(summary, node) for node in sorted(status.nodes, key=lambda node: node.name)]
         found = [(_heading("node", "state", "role", "vote", "groups"), nodes), _groups(summary, status.groups)]
@@ -76,9 +76,9 @@ def rows_of(summary: ClusterSummary, place: Place, text: str) -> tuple[Row, ...]
     return tuple(shown)
 
 
-def shown_sign(sign: Badge) -> Cell:
+def badge_cell(sign: Badge) -> Cell:
     """Return a table cell with a state's icon and label."""
-    character, style = SIGNS[sign[0]]
+    character, style = STATE_ICONS[sign[0]]
     return Cell(f"{character} {sign[1]}", style, is_quiet=sign[0] == "on")
 
 
@@ -90,15 +90,15 @@ def _node(summary: ClusterSummary, node: NodeView) -> Row:
     sign = ("old", f"was {readable(node.state)}") if summary.is_old and node.state != "suspended" else node_badge(node)
     cells = (
         Cell(printable_text(node.name)),
-        shown_sign(sign),
+        badge_cell(sign),
         Cell("coordinator" if node.coordinator else ""),
         Cell("yes" if node.voter else "no"),
         Cell(str(len(node.groups))),
     )
-    return Row(cells, "nodes", node.name, _sentences(f"{node.name}: {sign[1]}", _outlook(summary, node)))
+    return Row(cells, "nodes", node.name, _sentences(f"{node.name}: {sign[1]}", _node_outlook(summary, node)))
 
 
-def _outlook(summary: ClusterSummary, node: NodeView) -> str:
+def _node_outlook(summary: ClusterSummary, node: NodeView) -> str:
     if node.quarantined_until:
         return f"It is kept out until {summary.clock.when(node.quarantined_until)}"
     loss = next((one for one in node_losses(summary.forecast) if one.lost == node.name), None)
@@ -124,7 +124,7 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
     changed_at = max((resource.changed_at for resource in group.resources), default="")
     sign = group_badge(group.state, group.desired_state, at_risk=bool(fatal), is_old=summary.is_old)
     if not is_served(group):
-        more = f"{group.owner} has no lease" if group.state == "suspended" else printable_text(_problem(group))
+        more = f"{group.owner} has no lease" if group.state == "suspended" else printable_text(_outage_reason(group))
         note = Cell(more, "$warning")
     elif group.desired_state == "offline":
         note, more = Cell(""), ""
@@ -135,7 +135,7 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
         note, more = Cell(next_owner), f"If {group.owner} is lost, {next_owner} takes it" if next_owner else ""
     cells = (
         Cell(printable_text(group.name)),
-        shown_sign(sign),
+        badge_cell(sign),
         Cell(location_text(group)),
         Cell(summary.clock.when(changed_at) if changed_at else ""),
         note,
@@ -149,7 +149,7 @@ def _sentences(state: str, more: str) -> str:
     return printable_text(found)
 
 
-def _problem(group: GroupView) -> str:
+def _outage_reason(group: GroupView) -> str:
     found = (one.last_failure or one.detail for one in group.resources if one.state != "online")
     return next(filter(None, found), "; ".join(group.reasons))
 
@@ -162,7 +162,7 @@ def _resource(summary: ClusterSummary, resource: ResourceView) -> Row:
     reason = resource.detail or resource.last_failure or next(flags, "")
     cells = (
         Cell(printable_text(resource.name)),
-        shown_sign(sign),
+        badge_cell(sign),
         Cell(printable_text(resource.type)),
         Cell(summary.clock.when(resource.changed_at) if resource.changed_at else ""),
         Cell(printable_text(reason)),

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.secret_files import key_of_backup, pass_phrase_options
-from quorate.cli.session import Session, local, not_empty, print_problem, reads, refuse_options
-from quorate.cli.terminal import print_page, say
+from quorate.cli.secret_files import derive_backup_key, passphrase_options
+from quorate.cli.session import Session, local_command, print_problem, read_command, refuse_options, reject_empty
+from quorate.cli.terminal import echo, print_page
 from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
@@ -25,19 +25,19 @@ if TYPE_CHECKING:
 @click.option(
     "--to",
     "target",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="DIR|FILE",
     help="Write the backup to this file, or to a new file in this directory.",
 )
 @click.option("--check", "checked", metavar="FILE", help="Check if this backup is complete and can be restored.")
-@pass_phrase_options
+@passphrase_options
 @click.option(
     "--reason",
     default="",
     metavar="TEXT",
     help="Record this reason for the backup. `quorate history list` shows the reason.",
 )
-@reads
+@read_command
 def backup(
     session: Session, target: str | None, checked: str | None, pass_phrase_file: str | None, ask: bool, reason: str
 ) -> None:
@@ -66,7 +66,7 @@ def backup(
         from quorate.model.backup.archive import BackupRequest
 
         form = new_scrypt_parameters()
-        key = key_of_backup(pass_phrase_file, form, ask=ask, new=True)
+        key = derive_backup_key(pass_phrase_file, form, ask=ask, new=True)
         _write(session, target, BackupRequest(pass_phrase=form, key=key) if key else BackupRequest(), reason)
 
 
@@ -85,7 +85,7 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
     if session.as_json:
         return session.print_json({"path": str(path), "manifest": answer.manifest})
     manifest = answer.manifest
-    say(
+    echo(
         f"{path}: backup of cluster {manifest.cluster_name} at revision {manifest.revision},"
         f" {pluralize(manifest.entries, 'key')}"
     )
@@ -108,7 +108,7 @@ def _check(session: Session, path: Path) -> None:
         return session.print_json(manifest)
     for problem in problems:
         print_problem(problem)
-    say(
+    echo(
         f"{path}: complete and undamaged backup of cluster {manifest.cluster_name} ({manifest.cluster_id}),"
         f" {pluralize(manifest.entries, 'key')} at revision {manifest.revision}, made {manifest.at} on {manifest.node}"
     )
@@ -117,9 +117,9 @@ def _check(session: Session, path: Path) -> None:
 
 def _print_secrets(manifest: BackupManifest) -> None:
     if manifest.missing_secrets:
-        say(f"secrets that are not in the backup: {', '.join(manifest.missing_secrets)}")
+        echo(f"secrets that are not in the backup: {', '.join(manifest.missing_secrets)}")
     elif manifest.pass_phrase is not None:
-        say("to restore the secrets of this backup, you need its pass phrase")
+        echo("to restore the secrets of this backup, you need its pass phrase")
 
 
 def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
@@ -138,7 +138,7 @@ def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
 
 @click.command("show-snapshot")
 @click.option("--file", "path", metavar="FILE", help="Show this snapshot or backup instead of this node's snapshot.")
-@local
+@local_command
 def show_snapshot(session: Session, path: str | None) -> None:
     r"""Show this node's snapshot of the cluster database.
 
@@ -160,7 +160,7 @@ def show_snapshot(session: Session, path: str | None) -> None:
     shown = view_snapshot(found, _age_s(found.manifest.at, copy_path))
     if session.as_json:
         return session.print_json(shown)
-    _print_copy(shown)
+    _print_snapshot(shown)
 
 
 def _age_s(at: str, copy_path: Path) -> float:
@@ -174,7 +174,7 @@ def _age_s(at: str, copy_path: Path) -> float:
         raise Refused([error("copy_time_damaged", where=str(copy_path), file=copy_path, time=quoted(at))]) from problem
 
 
-def _print_copy(shown: SnapshotView) -> None:
+def _print_snapshot(shown: SnapshotView) -> None:
     from quorate.model.problems import warning
     from quorate.output.page import Page, Section, Table
 

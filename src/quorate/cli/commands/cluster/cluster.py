@@ -6,32 +6,32 @@ from typing import TYPE_CHECKING, NoReturn
 
 import click
 
-from quorate.cli.amounts import Amount
+from quorate.cli.amounts import QuantityType
 from quorate.cli.commands.cluster.backup import backup, show_snapshot
 from quorate.cli.commands.cluster.create_cluster import create
 from quorate.cli.commands.cluster.force_quorum import start
 from quorate.cli.commands.cluster.restore import restore
 from quorate.cli.commands.maintenance import of_cluster
-from quorate.cli.noun import Noun
+from quorate.cli.noun import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import (
-    SERVICE_RESTART_S,
+    DAEMON_RESTART_TIMEOUT_S,
     Session,
-    changes,
-    not_empty,
-    reads,
+    change_command,
+    read_command,
     refuse_options,
-    required,
+    reject_empty,
+    require_argument,
 )
-from quorate.cli.stop_result import finish_after, node_ended
-from quorate.cli.terminal import say
+from quorate.cli.stop_result import has_node_stopped, wait_and_finish
+from quorate.cli.terminal import echo
 from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse
 
 
-PLACES = {
+LAZY_SUBCOMMANDS = {
     "fault-domain": "cluster.fault_domain:fault_domain",
     "group-set": "cluster.group_set:group_set",
     "support-bundle": "cluster.support:support_bundle",
@@ -39,7 +39,7 @@ PLACES = {
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
-@click.group(cls=Noun, places=PLACES)
+@click.group(cls=PropertyCommandGroup, places=LAZY_SUBCOMMANDS)
 def cluster() -> None:
     """Create, show, change, back up, stop and destroy the cluster."""
 
@@ -49,7 +49,7 @@ cluster.add_command(of_cluster)
 
 @cluster.command("set")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
-@changes
+@change_command
 def set_properties(session: Session, properties: tuple[str, ...]) -> None:
     r"""Set properties of the cluster.
 
@@ -63,7 +63,7 @@ def set_properties(session: Session, properties: tuple[str, ...]) -> None:
 
 
 @cluster.command("resume-failover")
-@changes
+@change_command
 def resume_failover(session: Session) -> None:
     r"""Resume failover after many nodes have failed.
 
@@ -79,7 +79,7 @@ def resume_failover(session: Session) -> None:
 
 
 @cluster.command("replace-keys")
-@changes
+@change_command
 def replace_keys(session: Session) -> None:
     r"""Rotate the keys that all nodes share.
 
@@ -103,7 +103,7 @@ def replace_keys(session: Session) -> None:
 @click.argument("key", required=False, metavar="[KEY]")
 @click.option("--replace", is_flag=True, help="Replace the certificate by CERTIFICATE and KEY, or with --automatic.")
 @click.option("--automatic", is_flag=True, help="With --replace: let the cluster's CA issue the certificate again.")
-@changes
+@change_command
 def tls_certificate(session: Session, certificate: str | None, key: str | None, replace: bool, automatic: bool) -> None:
     r"""Show or replace the cluster address's TLS certificate.
 
@@ -120,7 +120,7 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
     from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
 
     if not replace:
-        session.only_reads("without --replace", "certificate", "key", "automatic")
+        session.mark_read_only("without --replace", "certificate", "key", "automatic")
         return session.show(session.fetch(ClusterCertificateView, "cluster", "certificate"))
     if automatic == (key is not None):
         raise Refused([error("certificate_action_form")])
@@ -134,7 +134,7 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
 @cluster.command()
 @click.argument("operation_id", metavar="[ID]", required=False)
 @click.option("--cancel", is_flag=True, help="Cancel the operation with this ID.")
-@changes
+@change_command
 def operations(session: Session, operation_id: str | None, cancel: bool) -> None:
     r"""List the operations in progress, or cancel one.
 
@@ -151,9 +151,9 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
     from quorate.schema.changes import OperationList
 
     if cancel:
-        changed = session.change("POST", "operations", required(operation_id, "ID"), "cancel")
+        changed = session.change("POST", "operations", require_argument(operation_id, "ID"), "cancel")
         session.finish(changed, "the operation is cancelled")
-    session.only_reads("without --cancel", "operation_id")
+    session.mark_read_only("without --cancel", "operation_id")
     session.show(session.fetch(OperationList, "operations"))
 
 
@@ -161,13 +161,13 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
 @click.option(
     "--command",
     required=True,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="COMMAND",
     help="Run this command on this machine, once for each node. `{node}` stands for the name of the node, and "
     "`{address}` for its address. No shell runs the command. For `|` or `&&`, write: sh -c '...'",
 )
 @click.option(
-    "--reboot", callback=not_empty, metavar="COMMAND", help="Also reboot the machine of each node with this command."
+    "--reboot", callback=reject_empty, metavar="COMMAND", help="Also reboot the machine of each node with this command."
 )
 @click.option(
     "--in-place",
@@ -175,17 +175,17 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
     help="Restart no node. Each node continues with the installed version, while its groups keep running.",
 )
 @click.option("--no-restart", is_flag=True, help="Only run the command. The nodes keep their version for now.")
-@click.option("--node", "nodes", multiple=True, callback=not_empty, metavar="NODE", help="Upgrade only this node.")
+@click.option("--node", "nodes", multiple=True, callback=reject_empty, metavar="NODE", help="Upgrade only this node.")
 @click.option("--accept-outage", is_flag=True, help="Continue even if groups are offline meanwhile.")
 @click.option(
     "--timeout",
     "limit_s",
-    type=Amount("s", 86_400),
+    type=QuantityType("s", 86_400),
     default="15min",
     show_default=True,
     help="Timeout for each step.",
 )
-@reads
+@read_command
 def upgrade(
     session: Session,
     command: str,
@@ -221,7 +221,7 @@ def upgrade(
         refuse_options("with --no-restart", "reboot", "in_place")
     if in_place:
         refuse_options("with --in-place", "reboot")
-    session.retry_for_s = SERVICE_RESTART_S  # the responding daemon may be the one that is replaced
+    session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
     steps = RollingUpgrade(
         session,
         command,
@@ -229,7 +229,7 @@ def upgrade(
         "nothing" if no_restart else "continue" if in_place else "restart",
         accept_outage,
         float(limit_s),
-        lambda text: say(text, err=True),
+        lambda text: echo(text, err=True),
     )
     order = steps.order()
     if unknown := [name for name in nodes if name not in {node.name for node in order}]:
@@ -240,11 +240,11 @@ def upgrade(
         steps.upgrade(node)
     if session.as_json:
         return session.print_json({"upgraded": [node.name for node in wanted]})
-    say(f"{pluralize(len(wanted), 'node')}: done")
+    echo(f"{pluralize(len(wanted), 'node')}: done")
 
 
 @cluster.command("upgrade-level")
-@changes
+@change_command
 def upgrade_level(session: Session) -> None:
     r"""Raise the functional level after an upgrade.
 
@@ -261,7 +261,7 @@ def upgrade_level(session: Session) -> None:
 
 
 @cluster.command()
-@changes
+@change_command
 def stop(session: Session) -> None:
     r"""Stop all nodes of the cluster.
 
@@ -273,12 +273,12 @@ def stop(session: Session) -> None:
       quorate cluster stop --wait
     """
     changed = session.change("POST", "cluster", "stop")
-    wait_for_end(session, changed, "stopped", "is stopping; every node takes its groups offline first")
+    finish_after_shutdown(session, changed, "stopped", "is stopping; every node takes its groups offline first")
 
 
 @cluster.command()
 @click.option("--yes", is_flag=True, help="Confirm that you want to destroy the cluster. Required.")
-@changes
+@change_command
 def destroy(session: Session, yes: bool) -> None:
     r"""Destroy the cluster permanently.
 
@@ -292,10 +292,12 @@ def destroy(session: Session, yes: bool) -> None:
     from quorate.schema.cluster import DestroyRequest
 
     changed = session.change("POST", "cluster", "destroy", body=DestroyRequest(force=yes))
-    wait_for_end(session, changed, "destroyed", "is being destroyed; every node takes its groups offline and stops")
+    finish_after_shutdown(
+        session, changed, "destroyed", "is being destroyed; every node takes its groups offline and stops"
+    )
 
 
-def wait_for_end(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
+def finish_after_shutdown(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
     """Report the result of stopping or destroying the cluster, and exit.
 
     With --wait, first wait for the responding node to stop, too. Its response only covers the other nodes.
@@ -305,7 +307,7 @@ def wait_for_end(session: Session, changed: ChangeResponse, done: str, begun: st
     if session.wait_s is None or changed.outcome == "pending":
         session.finish(changed, done, begun)
     here = local_socket(session.endpoint) is not None
-    finish_after(session, changed, done, lambda: node_ended(session, here=here))
+    wait_and_finish(session, changed, done, lambda: has_node_stopped(session, here=here))
 
 
 for _command in (create, start, backup, restore, show_snapshot):

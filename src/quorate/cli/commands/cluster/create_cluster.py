@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.other_machines import Ssh, host_names, machine_of, measure, say_step, ssh_options
-from quorate.cli.questions import ask
-from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem, refuse_options
-from quorate.cli.terminal import say, say_json
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.other_machines import SshSettings, echo_step, host_name_of, measure_hosts, ssh_options, validate_hosts
+from quorate.cli.questions import prompt
+from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
+from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
 from quorate.model.text.formatting import pluralize
 from quorate.runtime.own_programs import start_command
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from quorate.core.validation.proposal import ClusterProposal
     from quorate.node.setup.create import SetupOptions
 
-STEP_TIMEOUT_S: Final = 300.0
+REMOTE_COMMAND_TIMEOUT_S: Final = 300.0
 """Timeout for one command on a machine. A join may have to wait for the cooldown after an eviction."""
 
 port_option = click.option(
@@ -32,13 +32,13 @@ port_option = click.option(
     help="Defaults: api=7400, heartbeat=7401, client=7402, peer=7403.",
 )
 node_name_option = click.option(
-    "--node-name", default="", callback=not_empty, metavar="NAME", help="Name of this node. Default: its host name."
+    "--node-name", default="", callback=reject_empty, metavar="NAME", help="Name of this node. Default: its host name."
 )
 
 
 @click.command()
 @click.argument("name", metavar="NAME")
-@click.argument("hosts", nargs=-1, metavar="[HOST]...", callback=host_names)
+@click.argument("hosts", nargs=-1, metavar="[HOST]...", callback=validate_hosts)
 @click.option(
     "--network",
     "networks",
@@ -56,11 +56,13 @@ node_name_option = click.option(
     metavar="PROFILE",
     help="Timings: default, fast (one switch, fast disks) or wide (distant sites).",
 )
-@click.option("--address", default="", callback=not_empty, metavar="ADDRESS", help="Virtual IP of the cluster itself.")
+@click.option(
+    "--address", default="", callback=reject_empty, metavar="ADDRESS", help="Virtual IP of the cluster itself."
+)
 @click.option(
     "--fabric-prefix",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="SUBNET",
     help="Subnet for the internal addresses of the cluster database. Default: a part of 100.64.0.0/10.",
 )
@@ -70,7 +72,7 @@ node_name_option = click.option(
 @click.option("--no-check", is_flag=True, help="Continue even if a check of a machine fails.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @ssh_options
-@local
+@local_command
 def create(
     session: Session,
     name: str,
@@ -110,19 +112,19 @@ def create(
         profile=profile,
         fabric_prefix=fabric_prefix,
         fabric=not no_fabric,
-        ports=numbers("--port", ports),
+        ports=parse_number_pairs("--port", ports),
         check_addresses=not no_check,
         address=address,
     )
     if hosts:
         refuse_options("with names of machines", "node_name")
-        _on_machines(session, options, hosts, Ssh(ssh, sudo), is_confirmed=yes)
+        _create_over_ssh(session, options, hosts, SshSettings(ssh, sudo), is_confirmed=yes)
     else:
         refuse_options("without names of machines", "ssh", "sudo", "yes")
-        _on_this_machine(session, options)
+        _create_locally(session, options)
 
 
-def _on_this_machine(session: Session, options: SetupOptions) -> None:
+def _create_locally(session: Session, options: SetupOptions) -> None:
     import ipaddress
 
     from quorate.model.base import replace, with_all_fields
@@ -133,16 +135,16 @@ def _on_this_machine(session: Session, options: SetupOptions) -> None:
 
     def report(progress: SetupProgress) -> None:
         if session.as_json:
-            say_json(with_all_fields(progress), err=True)
+            echo_json(with_all_fields(progress), err=True)
         elif progress.type == "end" and progress.severity == "info":
-            say_step(f"{progress.percent:3} %  {progress.phase}: done")
+            echo_step(f"{progress.percent:3} %  {progress.phase}: done")
 
-    def own_addresses(networks: Mapping[str, str]) -> dict[str, str]:
+    def with_local_addresses(networks: Mapping[str, str]) -> dict[str, str]:
         """Replace each subnet by the address of this machine in it."""
         in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(reachable_cidrs())}
         return {name: in_subnet.get(given, given) for name, given in networks.items()}
 
-    networks, client_networks = own_addresses(options.networks), own_addresses(options.client_networks)
+    networks, client_networks = with_local_addresses(options.networks), with_local_addresses(options.client_networks)
     options = replace(options, networks=networks, client_networks=client_networks)
     own = [one for one in reachable_cidrs() if ":" not in one and one not in options.client_networks.values()]
     if not options.networks and len(own) == 1:  # with more, only the other machines could show which ones are shared
@@ -152,30 +154,32 @@ def _on_this_machine(session: Session, options: SetupOptions) -> None:
         return session.print_json(replica)
     for problem in warnings:
         print_problem(problem)
-    say(f"cluster {options.name} is created, and this machine is its node {options.node_name}")
-    _say_timings(options.profile)
-    say(f"next: start this node: {start_command()}")
-    return say("then, for each further node: quorate token create")
+    echo(f"cluster {options.name} is created, and this machine is its node {options.node_name}")
+    _print_timings(options.profile)
+    echo(f"next: start this node: {start_command()}")
+    return echo("then, for each further node: quorate token create")
 
 
-def _on_machines(
-    session: Session, options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh, *, is_confirmed: bool
+def _create_over_ssh(
+    session: Session, options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings, *, is_confirmed: bool
 ) -> None:
-    from quorate.cli.cluster_setup import ClusterSetup, StepFailed
+    from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed
     from quorate.model.problems import Refused, error
     from quorate.runtime.child_programs import ChildProgram, ProgramResult
 
     proposal = _checked_proposal(options, hosts, ssh)
     if any(not node.is_node for node in proposal.nodes) and not is_confirmed:
         verb = "Add the new nodes to" if proposal.nodes[0].is_node else "Create"
-        if ask(f"{verb} cluster {options.name}? (yes/no)", "--yes").casefold() not in {"y", "yes"}:
+        if prompt(f"{verb} cluster {options.name}? (yes/no)", "--yes").casefold() not in {"y", "yes"}:
             raise Refused([error("setup_not_confirmed")])
-    logins = {machine_of(host): host for host in hosts}
+    logins = {host_name_of(host): host for host in hosts}
 
     def run(machine: str, words: Sequence[str], given: bytes) -> ProgramResult:
         try:
-            command, environment = ssh.on(logins[machine], words), callers_environment()
-            return ChildProgram(command, timeout_s=STEP_TIMEOUT_S, input=given, environment=environment).run_blocking()
+            command, environment = ssh.command_for(logins[machine], words), callers_environment()
+            return ChildProgram(
+                command, timeout_s=REMOTE_COMMAND_TIMEOUT_S, input=given, environment=environment
+            ).run_blocking()
         except OSError as problem:
             return ProgramResult(None, b"", b"", str(problem))
 
@@ -187,21 +191,21 @@ def _on_machines(
     ]
     each = [f"--port={name}={port}" for name, port in options.ports.items()]
     try:
-        status = ClusterSetup(options.name, proposal, first, each, run, say_step).carry_out()
-    except StepFailed as failed:
-        session.fail([failed.problem], Exit.FAILED)
+        status = ClusterSetup(options.name, proposal, first, each, run, echo_step).execute()
+    except SetupStepFailed as failed:
+        session.fail([failed.problem], ExitStatus.FAILED)
     if session.as_json:
         return session.print_json(status)
     for problem in status.problems:
         print_problem(problem)
-    say(f"cluster {status.name} runs on {', '.join(node.name for node in status.nodes)}")
-    _say_timings(status.profile)
+    echo(f"cluster {status.name} runs on {', '.join(node.name for node in status.nodes)}")
+    _print_timings(status.profile)
     if len(status.nodes) == 2:
-        say("two nodes need a third vote to survive the loss of one: quorate quorum set")
-    return say("next, on one of the nodes: quorate add web --unit nginx --address ADDRESS/PREFIX")
+        echo("two nodes need a third vote to survive the loss of one: quorate quorum set")
+    return echo("next, on one of the nodes: quorate add web --unit nginx --address ADDRESS/PREFIX")
 
 
-def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -> ClusterProposal:
+def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings) -> ClusterProposal:
     """Validate the machines, and print the proposed nodes and networks. Raise Refused."""
     import asyncio
     import ipaddress
@@ -213,11 +217,11 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
     from quorate.node.setup.create import option_problems
     from quorate.output.validation import problems_of
 
-    twice = [name for name, count in Counter(map(machine_of, hosts)).items() if count > 1]
+    twice = [name for name, count in Counter(map(host_name_of, hosts)).items() if count > 1]
     problems = [error("name_given_twice", option="HOST", name=name) for name in twice]
     if problems := problems + option_problems(options, ()):
         raise Refused(problems)
-    measured = asyncio.run(measure(hosts, ssh))
+    measured = asyncio.run(measure_hosts(hosts, ssh))
     found = [one for one in problems_of(build_report(measured, "")) if one.code != "validation_machine_is_node"]
     errors = [one for one in found if one.severity is Severity.ERROR]
     if measured.silent or (errors and options.check_addresses):
@@ -229,27 +233,27 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
         first, *others = (one for one in found if one.code == code)
         print_problem(first)
         if others:
-            say_step(f"  ({pluralize(len(others), 'more warning')} of this kind; quorate validate shows all)")
+            echo_step(f"  ({pluralize(len(others), 'more warning')} of this kind; quorate validate shows all)")
     nodes = (node.name + (" (is a node already)" if node.is_node else "") for node in proposal.nodes)
-    say_step("")
-    say_step(f"{pluralize(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
+    echo_step("")
+    echo_step(f"{pluralize(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
     for use, networks in (("heartbeats and clients", proposal.networks), ("clients only", proposal.client_networks)):
         for name, address in networks.items() if not proposal.nodes[0].is_node else ():
-            say_step(f"network {name}: {ipaddress.ip_interface(address).network}, for {use}")
+            echo_step(f"network {name}: {ipaddress.ip_interface(address).network}, for {use}")
     return proposal
 
 
-def _say_timings(profile: str) -> None:
+def _print_timings(profile: str) -> None:
     from quorate.node.setup.create import VIRTUAL_LEASE_S, is_virtual_machine
 
     timings = PROFILES[profile]
-    say(
+    echo(
         f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stalls for "
         f"{timings.lease_s:g} s counts as lost"
     )
     if timings.lease_s < VIRTUAL_LEASE_S and is_virtual_machine():
-        say("virtual machines stand still for snapshots; if a slower takeover is acceptable:")
-        say(f"  quorate cluster set lease_ms={VIRTUAL_LEASE_S * 1000}")
+        echo("virtual machines stand still for snapshots; if a slower takeover is acceptable:")
+        echo(f"  quorate cluster set lease_ms={VIRTUAL_LEASE_S * 1000}")
 
 
 def short_host_name() -> str:
@@ -259,7 +263,7 @@ def short_host_name() -> str:
     return socket.gethostname().partition(".")[0]
 
 
-def numbers(option: str, given: tuple[str, ...]) -> dict[str, int]:
+def parse_number_pairs(option: str, given: tuple[str, ...]) -> dict[str, int]:
     """Parse `NAME=NUMBER` options into a dictionary. Raise Refused if one is malformed."""
     from quorate.model.problems import Refused, error, quoted
 

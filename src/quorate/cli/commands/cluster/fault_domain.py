@@ -6,11 +6,11 @@ from typing import cast
 
 import click
 
-from quorate.cli.noun import Noun
-from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
+from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
 
 
-@click.group("fault-domain", cls=Noun)
+@click.group("fault-domain", cls=PropertyCommandGroup)
 def fault_domain() -> None:
     """Describe the sites, racks and chassis of the nodes.
 
@@ -26,7 +26,7 @@ _LOCATION = click.option(
 
 
 @fault_domain.command("list")
-@reads
+@read_command
 def list_domains(session: Session) -> None:
     r"""List all fault domains and their nodes.
 
@@ -44,7 +44,7 @@ def list_domains(session: Session) -> None:
 
 @fault_domain.command()
 @click.argument("name", metavar="NAME")
-@click.option("--in", "parent", callback=not_empty, metavar="PARENT", help="Put it into this site or rack.")
+@click.option("--in", "parent", callback=reject_empty, metavar="PARENT", help="Put it into this site or rack.")
 @click.option(
     "--kind",
     type=click.Choice(["site", "rack", "chassis"]),
@@ -53,7 +53,7 @@ def list_domains(session: Session) -> None:
 )
 @_DESCRIPTION
 @_LOCATION
-@changes
+@change_command
 def create(
     session: Session, name: str, parent: str | None, kind: str | None, description: str | None, location: str | None
 ) -> None:
@@ -85,7 +85,7 @@ def create(
 @_DESCRIPTION
 @_LOCATION
 @click.option("--from-file", is_flag=True, help="Replace all fault domains by those in FILE. `-`: standard input.")
-@changes
+@change_command
 def change(session: Session, /, name: str, from_file: bool, **fields: str | None) -> None:
     r"""Move or describe a fault domain, or replace all of them.
 
@@ -116,7 +116,7 @@ def change(session: Session, /, name: str, from_file: bool, **fields: str | None
 
 @fault_domain.command()
 @click.argument("name", metavar="NAME")
-@changes
+@change_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a fault domain that contains nothing.
 

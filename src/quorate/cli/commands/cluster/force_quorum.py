@@ -9,9 +9,9 @@ import os
 
 import click
 
-from quorate.cli.questions import ask
-from quorate.cli.session import Session, local, not_empty, print_problem
-from quorate.cli.terminal import say
+from quorate.cli.questions import prompt
+from quorate.cli.session import Session, local_command, print_problem, reject_empty
+from quorate.cli.terminal import echo
 from quorate.model.messages.message import with_kind
 from quorate.runtime.own_programs import start_command
 
@@ -25,7 +25,7 @@ from quorate.runtime.own_programs import start_command
 @click.option(
     "--without",
     multiple=True,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="VOTER",
     help="Declare this voter lost: a node, or `quorum` for the quorum storage or witness. Repeat the option for every "
     "voter except this node.",
@@ -34,11 +34,11 @@ from quorate.runtime.own_programs import start_command
     "--cluster",
     "confirmed",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NAME",
     help="Name of the cluster, as a confirmation. By default, the command asks for the name.",
 )
-@local
+@local_command
 def start(session: Session, force_quorum: bool, without: tuple[str, ...], confirmed: str) -> None:
     r"""Start a cluster that has permanently lost its quorum.
 
@@ -78,7 +78,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
         if plan.light_lost:
             print_problem(warning("light_witness_record_stays"))
     if not confirmed:
-        confirmed = ask("Type the name of the cluster to confirm that the absent nodes are off", f"--cluster {name}")
+        confirmed = prompt("Type the name of the cluster to confirm that the absent nodes are off", f"--cluster {name}")
     if confirmed != name:
         raise Refused([error("cluster_name_differs", given=quoted(confirmed), cluster=name)])
     at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
@@ -86,14 +86,14 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
 
     def report(text: str) -> None:
         if not session.as_json:
-            say(text)
+            echo(text)
 
     revision = asyncio.run(force(file_paths, plan, author=author, at=at, report=report))
     if session.as_json:
         return session.print_json(
             {"cluster": name, "node": plan.own.name, "without": plan.names, "revision": revision, "data_at": data_at}
         )
-    say(f"cluster {name} now uses the data of {with_kind(plan.own.name)}, at revision {revision}")
-    say(f"next: start this node: {start_command()}")
-    say("the other nodes set their own data aside and join as soon as they hear this node")
-    say("start a lost node only while it can reach this node; otherwise it may run the groups a second time")
+    echo(f"cluster {name} now uses the data of {with_kind(plan.own.name)}, at revision {revision}")
+    echo(f"next: start this node: {start_command()}")
+    echo("the other nodes set their own data aside and join as soon as they hear this node")
+    echo("start a lost node only while it can reach this node; otherwise it may run the groups a second time")

@@ -7,16 +7,16 @@ from typing import ParamSpec, TypeVar
 
 import click
 
-from quorate.cli.amounts import Amount
-from quorate.cli.noun import Noun
-from quorate.cli.session import Session, changes, reads, split_names
+from quorate.cli.amounts import QuantityType
+from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.session import Session, change_command, read_command, split_names
 
 P = ParamSpec("P")
 R = TypeVar("R")
-STARTUP_SETTINGS = {"delay": 1, "online": 2}
+READINESS_MODES = {"delay": 1, "online": 2}
 
 
-@click.group("group-set", cls=Noun)
+@click.group("group-set", cls=PropertyCommandGroup)
 def group_set() -> None:
     """Create sets of groups that other groups wait for.
 
@@ -48,7 +48,7 @@ def _set_options(function: Callable[P, R]) -> Callable[P, R]:
         ),
         click.option(
             "--ready",
-            type=click.Choice(list(STARTUP_SETTINGS)),
+            type=click.Choice(list(READINESS_MODES)),
             default=None,
             help="Count a group of the set as ready as soon as it begins to start (delay), or only when it is online "
             "(online). Default for a new set: delay.",
@@ -62,7 +62,7 @@ def _set_options(function: Callable[P, R]) -> Callable[P, R]:
         click.option(
             "--delay",
             "delay_s",
-            type=Amount("s"),
+            type=QuantityType("s"),
             default=None,
             help="When enough groups of the set are ready, wait this long before the set itself counts as ready. "
             "Default for a new set: 20s.",
@@ -95,7 +95,7 @@ def _request(
         groups=split_names(groups) if groups is not None else None,
         depends_on=depends_on,
         is_global=is_global,
-        startup_setting=STARTUP_SETTINGS[ready] if ready is not None else None,
+        startup_setting=READINESS_MODES[ready] if ready is not None else None,
         startup_count=None if count is None else counts.get(count, int(count) if count.isdigit() else 0),
         startup_delay_s=delay_s,
         description=description,
@@ -105,7 +105,7 @@ def _request(
 @group_set.command()
 @click.argument("name", metavar="SET")
 @_set_options
-@changes
+@change_command
 def create(session: Session, /, name: str, **settings: object) -> None:
     r"""Create a group set.
 
@@ -121,7 +121,7 @@ def create(session: Session, /, name: str, **settings: object) -> None:
 @group_set.command("set")
 @click.argument("name", metavar="SET")
 @_set_options
-@changes
+@change_command
 def change(session: Session, /, name: str, **settings: object) -> None:
     r"""Change a group set.
 
@@ -136,7 +136,7 @@ def change(session: Session, /, name: str, **settings: object) -> None:
 
 @group_set.command()
 @click.argument("name", metavar="SET")
-@changes
+@change_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a group set, but not its groups.
 
@@ -151,7 +151,7 @@ def delete(session: Session, name: str) -> None:
 
 @group_set.command("list")
 @click.argument("name", metavar="[SET]", required=False)
-@reads
+@read_command
 def list_sets(session: Session, name: str | None) -> None:
     r"""List the group sets.
 

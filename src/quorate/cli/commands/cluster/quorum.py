@@ -7,8 +7,8 @@ from typing import get_args
 
 import click
 
-from quorate.cli.session import Session, changes, not_empty, reads, refuse_options, required
-from quorate.cli.terminal import say
+from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty, require_argument
+from quorate.cli.terminal import echo
 from quorate.model.quorum.configuration import QuorumModel
 
 
@@ -20,7 +20,7 @@ def quorum() -> None:
 @quorum.command()
 @click.argument("voters", nargs=-1, metavar="[VOTER]...")
 @click.option("--without", is_flag=True, help="Only check if the cluster would keep its quorum without the VOTERs.")
-@reads
+@read_command
 def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
     r"""Show the voters, and if the cluster survives their loss.
 
@@ -38,12 +38,12 @@ def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
         refuse_options("unless you add --without", "voters")
         session.warns_if_outdated = False  # the response describes this problem itself
         return session.show(session.fetch(QuorumView, "quorum"))
-    query = {"without": ",".join(required(voters or None, "VOTER"))}
+    query = {"without": ",".join(require_argument(voters or None, "VOTER"))}
     answer = session.fetch(LossResponse, "quorum", "would-hold", query=query)
     if session.as_json:
         session.print_json(answer)
     else:
-        say(f"without {', '.join(voters)} the quorum would be {answer.quorum}")
+        echo(f"without {', '.join(voters)} the quorum would be {answer.quorum}")
     sys.exit(answer.answer)
 
 
@@ -94,11 +94,11 @@ def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
 @click.option(
     "--lower-priority",
     default=None,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NODE",
     help="With node_majority and an even number of voters, this node does not vote. `-`: no such node.",
 )
-@changes
+@change_command
 def set_model(
     session: Session,
     model: str | None,

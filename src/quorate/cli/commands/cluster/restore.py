@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING
 import click
 
 from quorate.cli.commands.cluster.backup import read_valid_backup
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.secret_files import key_of_backup, pass_phrase_options
-from quorate.cli.session import Session, parse_pairs, print_problem, reads
-from quorate.cli.terminal import say
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.secret_files import derive_backup_key, passphrase_options
+from quorate.cli.session import Session, parse_pairs, print_problem, read_command
+from quorate.cli.terminal import echo
 from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.model.backup.archive import Backup
     from quorate.model.backup.restore import RestoreResult
 
-ANSWER_TIMEOUT_S = 600.0
+RESTORE_TIMEOUT_S = 600.0
 """Timeout for the restore request. It is long, because the restore stops groups one at a time."""
 
 
@@ -42,14 +42,14 @@ ANSWER_TIMEOUT_S = 600.0
     metavar="OLD=NEW",
     help="Use node NEW wherever the backup names node OLD. Repeat the option for more nodes.",
 )
-@pass_phrase_options
+@passphrase_options
 @click.option(
     "--reason",
     default="",
     metavar="TEXT",
     help="Record this reason for the restore. `quorate history list` shows the reason.",
 )
-@reads
+@read_command
 def restore(
     session: Session,
     file: Path,
@@ -81,7 +81,7 @@ def restore(
     form = backup.manifest.pass_phrase
     request = RestoreRequest(
         archive=_without_unused_entries(backup),
-        key=key_of_backup(pass_phrase_file, form, ask=ask) if form is not None else "",
+        key=derive_backup_key(pass_phrase_file, form, ask=ask) if form is not None else "",
         preview=preview,
         confirmed=yes,
         force=force,
@@ -90,7 +90,7 @@ def restore(
     )
     query = {"reason": reason} if reason else {}
     answer = session.cluster.request(
-        RestoreResult, "POST", "cluster", "restore", body=request, query=query, timeout_s=ANSWER_TIMEOUT_S
+        RestoreResult, "POST", "cluster", "restore", body=request, query=query, timeout_s=RESTORE_TIMEOUT_S
     )
     _print(session, answer)
 
@@ -116,15 +116,15 @@ def _print(session: Session, answer: RestoreResult) -> None:
         for problem in answer.problems:
             print_problem(problem)
         for item in answer.items:
-            say(f"{item.action:8} {item.kind:9} {item.name}" + (f"  ({item.detail})" if item.detail else ""))
+            echo(f"{item.action:8} {item.kind:9} {item.name}" + (f"  ({item.detail})" if item.detail else ""))
         summary = f"backup of {answer.cluster} at revision {answer.revision}, made {answer.at}"
         if answer.preview:
-            say(f"{summary}: {pluralize(len(answer.items), 'object')} would change; nothing was changed")
+            echo(f"{summary}: {pluralize(len(answer.items), 'object')} would change; nothing was changed")
         elif answer.items:
-            say(
+            echo(
                 f"{summary}: restored, {pluralize(len(answer.items), 'object')} "
                 f"in {pluralize(answer.parts, 'transaction')}"
             )
         else:
-            say(f"{summary}: no change needed")
-    sys.exit(Exit.REFUSED if answer.preview and has_errors(answer.problems) else Exit.OK)
+            echo(f"{summary}: no change needed")
+    sys.exit(ExitStatus.REFUSED if answer.preview and has_errors(answer.problems) else ExitStatus.OK)

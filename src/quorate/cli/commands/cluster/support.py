@@ -7,23 +7,23 @@ from pathlib import Path
 
 import click
 
-from quorate.cli.amounts import Amount
-from quorate.cli.session import Session, not_empty, reads
-from quorate.cli.terminal import say, say_progress
+from quorate.cli.amounts import QuantityType
+from quorate.cli.session import Session, read_command, reject_empty
+from quorate.cli.terminal import echo, echo_progress
 
 
 @click.command("support-bundle")
 @click.option(
     "--to",
     "target",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="FILE",
     help="Write the archive to this new file, which ends in .tar.gz.",
 )
 @click.option(
     "--since",
     "since_s",
-    type=Amount("s", 30 * 86_400),
+    type=QuantityType("s", 30 * 86_400),
     default="24h",
     show_default=True,
     help="Collect the logs of this past period.",
@@ -31,12 +31,12 @@ from quorate.cli.terminal import say, say_progress
 @click.option(
     "--max-size",
     "limit_mb",
-    type=Amount("MiB", 1024, minimum=1),
+    type=QuantityType("MiB", 1024, minimum=1),
     default="50MiB",
     show_default=True,
     help="Collect at most this much of compressed logs. The oldest lines are left out first.",
 )
-@reads
+@read_command
 def support_bundle(session: Session, target: str | None, since_s: int, limit_mb: int) -> None:
     r"""Archive the logs, states and settings of all nodes.
 
@@ -53,7 +53,7 @@ def support_bundle(session: Session, target: str | None, since_s: int, limit_mb:
     path = Path(target or f"quorate-support-{datetime.now().astimezone():%Y%m%d-%H%M%S}.tar.gz")
     if path.exists() or not path.absolute().parent.is_dir():
         raise Refused([error("support_target_unfit", where="to", path=path)])
-    archive = SupportArchive(session.cluster, limit_mb << 20, now_s() - since_s, say_progress)
+    archive = SupportArchive(session.cluster, limit_mb << 20, now_s() - since_s, echo_progress)
     archive.collect()
     try:
         archive.write(path)
@@ -62,5 +62,5 @@ def support_bundle(session: Session, target: str | None, since_s: int, limit_mb:
     if session.as_json:
         return session.print_json({"path": str(path), "missing": archive.missing, "files": sorted(archive.files)})
     for line in archive.missing:
-        say(f"missing: {line}", err=True)
-    say(f"{path}: {archive.summary()}")
+        echo(f"missing: {line}", err=True)
+    echo(f"{path}: {archive.summary()}")

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.secret_files import join_token, token_options
-from quorate.cli.session import Session, local, not_empty
-from quorate.cli.terminal import print_page, say
+from quorate.cli.secret_files import read_join_token, token_options
+from quorate.cli.session import Session, local_command, reject_empty
+from quorate.cli.terminal import echo, print_page
 from quorate.runtime.own_programs import start_command
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ def witness() -> None:
     help="Use this port and the next one for the cluster database. Default: the first free pair from 7422 on.",
 )
 @click.option("--no-check", is_flag=True, help="Accept the address even if this machine does not have it yet.")
-@local
+@local_command
 def join(
     session: Session,
     token: str | None,
@@ -78,14 +78,14 @@ def join(
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.join_witness import join_as_witness
 
-    word = join_token(token, token_file)
+    word = read_join_token(token, token_file)
     record = join_as_witness(FilePaths.from_environment(), word, name, address, port, _enrol, check=not no_check)
     if session.as_json:
         return session.print_json(record)
-    say(f"{record.name} is a witness host of cluster {record.cluster_name} at {record.address}:{record.peer_port}")
-    say(f"next: start the witness host on this machine: {start_command('quorate-witness', 'quorate witness serve')}")
-    say("then let it vote, on a node of the cluster:")
-    say(f"  quorate quorum set node_and_disk_majority --witness {record.address}:{record.peer_port}")
+    echo(f"{record.name} is a witness host of cluster {record.cluster_name} at {record.address}:{record.peer_port}")
+    echo(f"next: start the witness host on this machine: {start_command('quorate-witness', 'quorate witness serve')}")
+    echo("then let it vote, on a node of the cluster:")
+    echo(f"  quorate quorum set node_and_disk_majority --witness {record.address}:{record.peer_port}")
 
 
 def _enrol(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
@@ -98,11 +98,11 @@ def _enrol(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
 @click.option(
     "--etcd",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="PATH",
     help="Use this etcd binary for the cluster database. Default: the installed one.",
 )
-@local
+@local_command
 def serve(session: Session, etcd: str) -> None:
     r"""Run the witness host in the foreground.
 
@@ -125,7 +125,7 @@ def serve(session: Session, etcd: str) -> None:
 
 
 @witness.command("list")
-@local
+@local_command
 def show(session: Session) -> None:
     r"""List the clusters of this witness host, with their states.
 
@@ -167,7 +167,7 @@ def show(session: Session) -> None:
     is_flag=True,
     help="Leave even if it is unknown whether the witness host still has a vote in the cluster.",
 )
-@local
+@local_command
 def leave(session: Session, cluster: str, force: bool) -> None:
     r"""Stop being a witness host of a cluster.
 
@@ -190,6 +190,6 @@ def leave(session: Session, cluster: str, force: bool) -> None:
     if session.as_json:
         session.print_json(kept)
     else:
-        say(
+        echo(
             f"this machine is no longer a witness host of cluster {kept.cluster_name}; its data are kept in {kept.kept}"
         )

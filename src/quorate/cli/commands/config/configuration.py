@@ -8,32 +8,32 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.completion import ObjectName
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.noun import Noun
+from quorate.cli.completion import ObjectNameType
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.noun import PropertyCommandGroup
 from quorate.cli.secret_files import read_secret, read_text
 from quorate.cli.session import (
     Session,
-    changes,
-    ignore_agent,
-    not_empty,
+    change_command,
+    ignore_agent_option,
     parse_pairs,
     print_problem,
-    reads,
+    read_command,
     refuse_options,
-    required,
+    reject_empty,
+    require_argument,
 )
-from quorate.cli.terminal import print_page, say, write_file_text
+from quorate.cli.terminal import echo, echo_file_content, print_page
 from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.model.history.changes import ObjectChange
 
-ANSWER_TIMEOUT_S = 120.0
+COMPARE_TIMEOUT_S = 120.0
 """Timeout for comparing the cluster with a file. Agents validate the new resources one at a time."""
 
 
-PLACES = {
+LAZY_SUBCOMMANDS = {
     "show": "config.properties:show",
     "set": "config.properties:set_several",
     "import": "config.importing:import_",
@@ -41,7 +41,7 @@ PLACES = {
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
-@click.group(cls=Noun, places=PLACES)
+@click.group(cls=PropertyCommandGroup, places=LAZY_SUBCOMMANDS)
 def config() -> None:
     """Show, change, export and import the configuration, and rename objects."""
 
@@ -50,9 +50,9 @@ def config() -> None:
 @click.argument(
     "kind", metavar="CLASS", type=click.Choice(["cluster", "node", "group", "resource", "network", "fault-domain"])
 )
-@click.argument("name", metavar="NAME", type=ObjectName())
+@click.argument("name", metavar="NAME", type=ObjectNameType())
 @click.argument("new_name", metavar="[NEW_NAME]", required=False)
-@changes
+@change_command
 def rename(session: Session, kind: str, name: str, new_name: str | None) -> None:
     r"""Rename the cluster or one of its objects.
 
@@ -70,7 +70,7 @@ def rename(session: Session, kind: str, name: str, new_name: str | None) -> None
         refuse_options("for the cluster, which needs only one name", "new_name")
         session.finish(session.change("POST", "cluster", "rename", body=NewName(name=name)), "renamed")
     method, *verb = ("PATCH",) if kind == "fault-domain" else ("POST", "rename")
-    body = NewName(name=required(new_name, "NEW_NAME"))
+    body = NewName(name=require_argument(new_name, "NEW_NAME"))
     session.finish(session.change(method, f"{kind}s", name, *verb, body=body), "renamed")
 
 
@@ -84,12 +84,12 @@ def _file_option(function: Callable[..., None]) -> Callable[..., None]:
     "--managed-by",
     "managed_by",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="LABEL",
     help="Export only the objects with this managed_by label.",
 )
 @click.option("--states", is_flag=True, help="Include each group's desired state: online or offline.")
-@reads
+@read_command
 def export(session: Session, managed_by: str, states: bool) -> None:
     r"""Print the configuration as a YAML file that you can edit.
 
@@ -107,7 +107,7 @@ def export(session: Session, managed_by: str, states: bool) -> None:
     found = session.fetch(ConfigurationText, "configuration", query=query)
     if session.as_json:
         return session.print_json(found)
-    write_file_text(found.text)
+    echo_file_content(found.text)
 
 
 @click.command()
@@ -120,8 +120,8 @@ def export(session: Session, managed_by: str, states: bool) -> None:
     help="Set the secret value NAME of a resource, fence device or alert receiver to the first line of FILE. `-`: "
     "standard input. If NAME is a list, each line is one entry. A resource can be GROUP/RESOURCE.",
 )
-@ignore_agent
-@changes
+@ignore_agent_option
+@change_command
 def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: bool) -> None:
     r"""Apply a configuration file to the cluster.
 
@@ -137,16 +137,16 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: b
     """
     from quorate.schema.configuration import ConfigurationRequest
 
-    request = ConfigurationRequest(text=read_text(file), secrets=_secrets(secrets))
+    request = ConfigurationRequest(text=read_text(file), secrets=_read_secrets(secrets))
     changed = session.change("POST", "configuration", "apply", body=request, ignore_agent=ignore_agent)
     if not session.as_json:
-        _show(changed.objects)
+        _print_changes(changed.objects)
     session.finish(changed, "the cluster is as in the file")
 
 
 @click.command()
 @_file_option
-@reads
+@read_command
 def diff(session: Session, file: str) -> None:
     r"""Show the differences between the cluster and a configuration file.
 
@@ -160,19 +160,19 @@ def diff(session: Session, file: str) -> None:
 
     request = ConfigurationRequest(text=read_text(file))
     found = session.cluster.request(
-        ConfigurationDifference, "POST", "configuration", "compare", body=request, timeout_s=ANSWER_TIMEOUT_S
+        ConfigurationDifference, "POST", "configuration", "compare", body=request, timeout_s=COMPARE_TIMEOUT_S
     )
     if session.as_json:
         session.print_json(found)
     else:
-        _show(found.objects)
+        _print_changes(found.objects)
         for problem in found.problems:
             print_problem(problem)
-        say(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
-    sys.exit(Exit.DIFFERENT if found.objects or found.problems else Exit.OK)
+        echo(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
+    sys.exit(ExitStatus.DIFFERENT if found.objects or found.problems else ExitStatus.OK)
 
 
-def _secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
+def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
     from quorate.model.problems import Refused, error, quoted
 
     form, found = "OBJECT/NAME=FILE", dict[str, dict[str, tuple[str, ...]]]()
@@ -184,7 +184,7 @@ def _secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
     return found
 
 
-def _show(objects: tuple[ObjectChange, ...]) -> None:
+def _print_changes(objects: tuple[ObjectChange, ...]) -> None:
     from quorate.output.changed_objects import changed_object_sections
     from quorate.output.page import Page
 

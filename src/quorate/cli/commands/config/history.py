@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.session import Session, changes, not_empty, print_problem, reads
-from quorate.cli.terminal import print_page, say
+from quorate.cli.session import Session, change_command, print_problem, read_command, reject_empty
+from quorate.cli.terminal import echo, print_page
 from quorate.model.text.formatting import pluralize, readable, seconds
 
 if TYPE_CHECKING:
@@ -37,11 +37,11 @@ def history() -> None:
     "--object",
     "about",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NAME|ID",
     help="Show only changes of the object with this name or ID, also if it is deleted. A group includes its resources.",
 )
-@reads
+@read_command
 def list_changes(session: Session, limit: int, about: str) -> None:
     r"""List past changes of the configuration, newest first.
 
@@ -63,7 +63,7 @@ def list_changes(session: Session, limit: int, about: str) -> None:
     if found.damaged:
         print_problem(warning("records_unreadable", records=pluralize(len(found.damaged), "record"), source="history"))
     if found.total > len(found.changes):
-        say(f"{len(found.changes)} of {found.total} changes are shown; --limit shows more", err=True)
+        echo(f"{len(found.changes)} of {found.total} changes are shown; --limit shows more", err=True)
 
 
 def _row(change: PastChange) -> tuple[str, ...]:
@@ -74,7 +74,7 @@ def _row(change: PastChange) -> tuple[str, ...]:
 
 @history.command("show")
 @click.argument("change", metavar="REVISION|ID")
-@reads
+@read_command
 def show(session: Session, change: str) -> None:
     r"""Show one change with all previous and new values.
 
@@ -118,11 +118,11 @@ def show(session: Session, change: str) -> None:
     "--object",
     "about",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NAME|ID",
     help="Show only differences of the object with this name or ID, for example a group.",
 )
-@reads
+@read_command
 def diff(session: Session, since: str, until: str, about: str) -> None:
     r"""Compare the configuration at two times.
 
@@ -158,7 +158,7 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
     is_flag=True,
     help="Revert the change even if the same fields were changed later. The later changes are lost.",
 )
-@changes
+@change_command
 def revert(session: Session, change: str, force: bool) -> None:
     r"""Revert one change.
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import click
 
 from quorate.cli.secret_files import read_text
-from quorate.cli.session import Session, local, print_problem
-from quorate.cli.terminal import write_file_text
+from quorate.cli.session import Session, local_command, print_problem
+from quorate.cli.terminal import echo_file_content
 
 if TYPE_CHECKING:
     from quorate.model.resources.resource_type import Manifest
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 @click.command("import")
 @click.argument("source", type=click.Choice(["pacemaker", "keepalived"]))
 @click.argument("file", metavar="FILE")
-@local
+@local_command
 def import_(session: Session, source: str, file: str) -> None:
     r"""Convert a Pacemaker or keepalived configuration.
 
@@ -44,7 +44,7 @@ def import_(session: Session, source: str, file: str) -> None:
         return session.print_json(found)
     for problem in found.not_carried_over:
         print_problem(problem)
-    write_file_text(found.text)
+    echo_file_content(found.text)
 
 
 def manifest_or_reason(type_name: str) -> Manifest | str:

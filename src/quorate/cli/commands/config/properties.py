@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from quorate.cli.property_values import parse_properties
-from quorate.cli.session import Session, changes, ignore_agent, reads
+from quorate.cli.session import Session, change_command, ignore_agent_option, read_command
 from quorate.model.common_properties import CLASSES, find_common
 from quorate.model.resources.properties import with_unit
 from quorate.model.resources.resource_type import NEVER_MS
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 @click.argument("kind", required=False, type=click.Choice(CLASSES), metavar="[CLASS]")
 @click.argument("name", default="", metavar="[NAME]")
 @click.option("--wsfc", is_flag=True, help="Show plain numbers, and the names of Windows Server Failover Clustering.")
-@reads
+@read_command
 def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
     r"""Show the properties of the cluster and its objects.
 
@@ -49,8 +49,8 @@ def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
 
 @click.command("set")
 @click.argument("words", nargs=-1, required=True, metavar="CLASS/NAME PROPERTY=VALUE... ...")
-@ignore_agent
-@changes
+@ignore_agent_option
+@change_command
 def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) -> None:
     r"""Change properties of several objects together.
 
@@ -86,11 +86,11 @@ def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) ->
 
 
 def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[str, PropertyValue]:
-    from quorate.cli.resource_settings import finder_of
+    from quorate.cli.resource_settings import property_lookup_for_resource
 
     settable = CLASSES[kind].settable if kind in CLASSES else ()
     private = kind == "resource" and any(find_common(settable, word.partition("=")[0]) is None for word in given)
-    of_type = finder_of(session, name) if private else lambda _: None
+    of_type = property_lookup_for_resource(session, name) if private else lambda _: None
 
     def find(wanted: str) -> PropertyDefinition | None:
         return find_common(settable, wanted) or of_type(wanted)

@@ -6,22 +6,22 @@ import secrets
 
 import click
 
-from quorate.cli.session import Session, changes, not_empty
+from quorate.cli.session import Session, change_command, reject_empty
 
 
 @click.command()
 @click.argument("group", metavar="GROUP")
-@click.option("--node", required=True, callback=not_empty, metavar="NODE", help="Use the data on this node.")
+@click.option("--node", required=True, callback=reject_empty, metavar="NODE", help="Use the data on this node.")
 @click.option(
     "--directory",
     "folder",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="PATH",
     help="Use the data in this directory. Its path must be that of data_folder, followed by a dot and a word.",
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@changes
+@change_command
 def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> None:
     r"""Adopt the data on one node as the primary's.
 
@@ -36,7 +36,7 @@ def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> No
       quorate replica adopt db --node n1 --reason "restored with Barman"
       quorate replica adopt db --node n1 --directory /var/lib/postgresql/quorate.new
     """
-    from quorate.cli.database_jobs import NOT_ADOPTED, confirm_adoption, run_job
+    from quorate.cli.database_jobs import ADOPTION_PENDING_MESSAGE, confirm_adoption, run_job
     from quorate.model.resources.database_jobs import DatabaseJobRequest
     from quorate.schema.groups import AdoptionRequest
 
@@ -49,4 +49,6 @@ def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> No
     if not yes and found is not None:
         confirm_adoption(group, node, found.folder)
     session.wait_s = session.timeout_s
-    session.finish(session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=NOT_ADOPTED)
+    session.finish(
+        session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=ADOPTION_PENDING_MESSAGE
+    )

@@ -8,8 +8,16 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.session import Session, changes, chosen_flag, not_empty, print_problem, reads, refuse_options
-from quorate.cli.terminal import print_page, say
+from quorate.cli.session import (
+    Session,
+    change_command,
+    chosen_flag,
+    print_problem,
+    read_command,
+    refuse_options,
+    reject_empty,
+)
+from quorate.cli.terminal import echo, print_page
 
 if TYPE_CHECKING:
     from quorate.model.resources.database_jobs import DatabaseJob, RestoreTarget
@@ -27,7 +35,7 @@ def postgresql() -> None:
 @click.argument("group", metavar="GROUP")
 @click.option("--full", is_flag=True, help="Take a full backup: copy all files, not only those that have changed.")
 @click.option("--list", "lists", is_flag=True, help="List the existing backups instead.")
-@reads
+@read_command
 def backup(session: Session, group: str, full: bool, lists: bool) -> None:
     r"""Take a backup now, or list the backups.
 
@@ -38,7 +46,7 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
       quorate postgresql backup db --full
       quorate postgresql backup --list db
     """
-    from quorate.cli.database_jobs import owner_of, run_job
+    from quorate.cli.database_jobs import fetch_group_owner, run_job
     from quorate.model.resources.database_jobs import DatabaseJobRequest
     from quorate.output.page import Page, Section, Table
 
@@ -46,7 +54,7 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
     request = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="list" if lists else "backup", is_full=full
     )
-    job = run_job(session, owner_of(session, group), request)
+    job = run_job(session, fetch_group_owner(session, group), request)
     if session.as_json:
         session.print_json(job)
     elif lists:
@@ -56,12 +64,12 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
         )
         print_page(Page((Section(table=Table(("backup", "kind", "ended", "version", "timeline", "database"), rows)),)))
     else:
-        say(f"{group}: backup {job.backups[-1].name} is complete")
+        echo(f"{group}: backup {job.backups[-1].name} is complete")
 
 
 @postgresql.command()
 @click.argument("group", metavar="GROUP")
-@reads
+@read_command
 def verify(session: Session, group: str) -> None:
     r"""Prove that the newest backup can be restored.
 
@@ -72,20 +80,20 @@ def verify(session: Session, group: str) -> None:
     Example:
       quorate postgresql verify db
     """
-    from quorate.cli.database_jobs import owner_of, run_job
+    from quorate.cli.database_jobs import fetch_group_owner, run_job
     from quorate.model.resources.database_jobs import DatabaseJobRequest
 
     request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="verify")
-    job = run_job(session, owner_of(session, group), request)
+    job = run_job(session, fetch_group_owner(session, group), request)
     if session.as_json:
         return session.print_json(job)
-    say(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
+    echo(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
 
 
 @postgresql.command("take-repository")
 @click.argument("group", metavar="GROUP")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@reads
+@read_command
 def take_repository(session: Session, group: str, yes: bool) -> None:
     r"""Make a database the writer of its backup repository.
 
@@ -96,27 +104,27 @@ def take_repository(session: Session, group: str, yes: bool) -> None:
     Example:
       quorate postgresql take-repository db
     """
-    from quorate.cli.database_jobs import owner_of, run_job
-    from quorate.cli.questions import ask
+    from quorate.cli.database_jobs import fetch_group_owner, run_job
+    from quorate.cli.questions import prompt
     from quorate.model.problems import Refused, error
     from quorate.model.resources.database_jobs import DatabaseJobRequest
 
-    node = owner_of(session, group)
+    node = fetch_group_owner(session, group)
     if not yes:
         effect = f"The previous writer will make no more backups, and those of group {group} will expire its old ones"
-        if ask(f"{effect}. To go on, type the name of the group", "--yes") != group:
+        if prompt(f"{effect}. To go on, type the name of the group", "--yes") != group:
             raise Refused([error("repository_not_confirmed", group=group)])
     job = run_job(session, node, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="take"))
     if session.as_json:
         return session.print_json(job)
-    say(f"{group}: writes to the repository; its newest backup is {job.backups[-1].name}")
+    echo(f"{group}: writes to the repository; its newest backup is {job.backups[-1].name}")
 
 
 def _time_text(time_s: float) -> str:
     return datetime.fromtimestamp(time_s).astimezone().isoformat(" ", "seconds")
 
 
-def _read_time(text: str) -> float:
+def _parse_time(text: str) -> float:
     try:
         time_s = datetime.fromisoformat(text).timestamp()
     except (ValueError, OverflowError):
@@ -131,19 +139,19 @@ def _read_time(text: str) -> float:
     return time_s
 
 
-def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> None:
+def _print_recovery_target(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> None:
     """`archived_s` is 0 unless the primary has just archived all commits."""
     if target.name:
-        say(f"The restore ends at the restore point {target.name}.")
+        echo(f"The restore ends at the restore point {target.name}.")
     elif target.time_s:
-        say(f"The restore ends at {_time_text(target.time_s)}.")
+        echo(f"The restore ends at {_time_text(target.time_s)}.")
     elif plan.is_former_database:
-        say(f"The restore ends with the archive of the former database, of PostgreSQL {plan.backups[0].version}.")
+        echo(f"The restore ends with the archive of the former database, of PostgreSQL {plan.backups[0].version}.")
     elif archived_s and target.is_newest:
-        say(f"The restore has all commits up to {_time_text(archived_s)}. Later ones can be missing.")
+        echo(f"The restore has all commits up to {_time_text(archived_s)}. Later ones can be missing.")
     else:
         last = _time_text(plan.archived_s or plan.backups[0].ended_s)
-        say(f"The restore ends with the archive, which got its last WAL at {last}. It lacks all unarchived commits.")
+        echo(f"The restore ends with the archive, which got its last WAL at {last}. It lacks all unarchived commits.")
 
 
 @postgresql.command()
@@ -151,7 +159,7 @@ def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> No
 @click.option(
     "--to-time",
     "time_s",
-    type=_read_time,
+    type=_parse_time,
     metavar="TIME",
     help="Restore the commits up to this time, such as '2026-12-24 18:30:00'. Default zone: that of this machine.",
 )
@@ -159,7 +167,7 @@ def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> No
     "--to-name",
     "name",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NAME",
     help="Restore the commits up to this name of pg_create_restore_point.",
 )
@@ -167,7 +175,7 @@ def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> No
     "--backup",
     "first",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NAME",
     help="Begin with this backup. Default: the newest one before the time.",
 )
@@ -178,13 +186,17 @@ def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> No
     help="Follow this timeline, to get commits that an earlier restore has dropped. Default: the group's own.",
 )
 @click.option(
-    "--node", default="", callback=not_empty, metavar="NODE", help="Restore on this node. Default: the group's owner."
+    "--node",
+    default="",
+    callback=reject_empty,
+    metavar="NODE",
+    help="Restore on this node. Default: the group's owner.",
 )
 @click.option(
     "--directory-only", "folder_only", is_flag=True, help="Only create the new directory. The database keeps its data."
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@changes
+@change_command
 def restore(
     session: Session,
     group: str,
@@ -214,10 +226,10 @@ def restore(
         adoption_commands,
         archive_commits,
         confirm_adoption,
-        owner_of,
+        fetch_group_owner,
         require_adoptable,
+        restart_with_restored_data,
         run_job,
-        use_restored,
     )
     from quorate.model.base import replace
     from quorate.model.problems import warning
@@ -226,7 +238,7 @@ def restore(
     if time_s:
         refuse_options("with --to-time", "name")
     target = RestoreTarget(time_s=time_s or 0.0, name=name, backup=first, timeline=timeline or 0)
-    node = node or owner_of(session, group)
+    node = node or fetch_group_owner(session, group)
     if not folder_only:
         require_adoptable(session, group, node)
     request = DatabaseJobRequest(
@@ -239,7 +251,7 @@ def restore(
     )
     job = run_job(session, node, request)
     if not session.as_json:
-        _say_plan(target, job, archived.archived_s)
+        _print_recovery_target(target, job, archived.archived_s)
     for why in job.warnings:
         print_problem(warning("restore_needs_care", why=why))
     if not session.preview:
@@ -248,22 +260,24 @@ def restore(
         try:
             job = run_job(session, node, request)
         except KeyboardInterrupt:
-            say(f"The database is unchanged. {node} finishes *.restored-{request.id}; delete that directory.", err=True)
+            echo(
+                f"The database is unchanged. {node} finishes *.restored-{request.id}; delete that directory.", err=True
+            )
             raise
     if session.as_json and (session.preview or folder_only):
         return session.print_json(job)
     if (found := job.found) is None:
-        say("A running primary would first archive its newest commits.")
-        say(f"{node} would restore backup {job.backups[0].name} and its archive into a new directory.")
-        return None if folder_only else say(f"Group {group} would then stop, and start on {node} with these data.")
+        echo("A running primary would first archive its newest commits.")
+        echo(f"{node} would restore backup {job.backups[0].name} and its archive into a new directory.")
+        return None if folder_only else echo(f"Group {group} would then stop, and start on {node} with these data.")
     if not session.as_json:
-        say(f"{node} has restored backup {found.backup} and its archive into {found.folder}")
+        echo(f"{node} has restored backup {found.backup} and its archive into {found.folder}")
         for words, commit_s in (("last commit", found.last_commit_s), ("first dropped commit", found.next_commit_s)):
             if commit_s:
-                say(f"The {words} is from {_time_text(commit_s)}.")
+                echo(f"The {words} is from {_time_text(commit_s)}.")
     if folder_only or not yes:
-        say(f"To use these data later, run: {adoption_commands(group, node, found.folder)}", err=True)
+        echo(f"To use these data later, run: {adoption_commands(group, node, found.folder)}", err=True)
     if not folder_only:
         if not yes:
             confirm_adoption(group, node, found.folder)
-        use_restored(session, group, node, found.folder)
+        restart_with_restored_data(session, group, node, found.folder)

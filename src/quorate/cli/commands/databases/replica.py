@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.commands.databases.adopt import adopt
-from quorate.cli.session import Session, changes, not_empty, reads
+from quorate.cli.session import Session, change_command, read_command, reject_empty
 
 
 @click.group()
@@ -18,7 +18,7 @@ replica.add_command(adopt)
 
 @replica.command("list")
 @click.argument("name", metavar="GROUP")
-@reads
+@read_command
 def list_replicas(session: Session, name: str) -> None:
     r"""List the replicas of a database, with their state and their lag.
 
@@ -26,17 +26,19 @@ def list_replicas(session: Session, name: str) -> None:
     Example:
       quorate replica list db
     """
-    from quorate.cli.replica_steps import replicas_of
+    from quorate.cli.replica_steps import fetch_replicas
     from quorate.output.page import Page
     from quorate.output.replicas import replicas_section
 
-    session.show(replicas_of(session, name), lambda found: Page(sections=replicas_section(found)))
+    session.show(fetch_replicas(session, name), lambda found: Page(sections=replicas_section(found)))
 
 
 @replica.command()
 @click.argument("name", metavar="GROUP")
-@click.option("--node", default="", callback=not_empty, metavar="NODE", help="Restart only the replica on this node.")
-@changes
+@click.option(
+    "--node", default="", callback=reject_empty, metavar="NODE", help="Restart only the replica on this node."
+)
+@change_command
 def restart(session: Session, name: str, node: str) -> None:
     r"""Do a rolling restart of the replicas, then a switchover.
 
@@ -48,17 +50,19 @@ def restart(session: Session, name: str, node: str) -> None:
     Example:
       quorate replica restart db
     """
-    from quorate.cli.replica_steps import change_replica, restart_all
+    from quorate.cli.replica_steps import restart_or_rebuild_replica, rolling_restart
 
     if node:
-        session.finish(change_replica(session, name, node, "restart"), f"restarted on {node}", f"restarts on {node}")
-    session.finish(restart_all(session, name), "restarted on all nodes")
+        session.finish(
+            restart_or_rebuild_replica(session, name, node, "restart"), f"restarted on {node}", f"restarts on {node}"
+        )
+    session.finish(rolling_restart(session, name), "restarted on all nodes")
 
 
 @replica.command()
 @click.argument("name", metavar="GROUP")
-@click.option("--node", required=True, callback=not_empty, metavar="NODE", help="The node whose data are replaced.")
-@changes
+@click.option("--node", required=True, callback=reject_empty, metavar="NODE", help="The node whose data are replaced.")
+@change_command
 def rebuild(session: Session, name: str, node: str) -> None:
     r"""Rebuild a replica with a base backup or full resync.
 
@@ -69,7 +73,7 @@ def rebuild(session: Session, name: str, node: str) -> None:
     Example:
       quorate replica rebuild db --node node2 --wait --timeout 1h
     """
-    from quorate.cli.replica_steps import change_replica
+    from quorate.cli.replica_steps import restart_or_rebuild_replica
 
-    changed = change_replica(session, name, node, "rebuild")
+    changed = restart_or_rebuild_replica(session, name, node, "rebuild")
     session.finish(changed, f"the replica on {node} has a new copy", f"the replica on {node} gets a new copy")

@@ -7,7 +7,7 @@ from typing import NoReturn
 
 import click
 
-from quorate.cli.session import Session, changes, reads
+from quorate.cli.session import Session, change_command, read_command
 
 
 @click.group()
@@ -21,7 +21,7 @@ def drill() -> None:
 
 @drill.command()
 @click.argument("node", metavar="NODE")
-@changes
+@change_command
 def drain(session: Session, node: str) -> None:
     r"""Move all groups away from a node, as for maintenance.
 
@@ -36,7 +36,7 @@ def drain(session: Session, node: str) -> None:
 
 @drill.command()
 @click.argument("resource", metavar="RESOURCE")
-@changes
+@change_command
 def crash(session: Session, resource: str) -> None:
     r"""Kill the processes of a resource.
 
@@ -51,7 +51,7 @@ def crash(session: Session, resource: str) -> None:
 
 @drill.command()
 @click.argument("node", metavar="NODE")
-@changes
+@change_command
 def kill(session: Session, node: str) -> None:
     r"""Kill all processes of a node.
 
@@ -66,7 +66,7 @@ def kill(session: Session, node: str) -> None:
 
 @drill.command()
 @click.argument("node", metavar="NODE")
-@changes
+@change_command
 def isolate(session: Session, node: str) -> None:
     r"""Partition a node from the others for some seconds.
 
@@ -82,7 +82,7 @@ def isolate(session: Session, node: str) -> None:
 
 @drill.command()
 @click.argument("drill_id", metavar="ID")
-@changes
+@change_command
 def stop(session: Session, drill_id: str) -> None:
     r"""Stop a running drill, and undo it.
 
@@ -94,7 +94,7 @@ def stop(session: Session, drill_id: str) -> None:
 
 
 @drill.command("list")
-@reads
+@read_command
 def list_drills(session: Session) -> None:
     r"""List the last drills and their results.
 

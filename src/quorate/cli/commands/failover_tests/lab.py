@@ -10,8 +10,8 @@ from typing import NoReturn, TypeVar
 
 import click
 
-from quorate.cli.session import print_problem, refuse_options, required
-from quorate.cli.terminal import say, say_json
+from quorate.cli.session import print_problem, refuse_options, require_argument
+from quorate.cli.terminal import echo, echo_json
 from quorate.lab.backends import ROLES
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.loopback import WEAK_ISOLATION, limitations
@@ -123,18 +123,18 @@ def up(
     namespaces = can_use_namespaces() and not loopback
     if not namespaces:
         for limitation in limitations():
-            say(limitation)
+            echo(limitation)
     made: Lab | None = None
     hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "default")
     if vm and namespaces:
-        say("making the image and booting; this takes about a minute, and some minutes more the first time")
+        echo("making the image and booting; this takes about a minute, and some minutes more the first time")
     try:
         made = Lab.create(
             name, nodes, profile, namespaces=namespaces, quorum=quorum or "", systemd=systemd, hardware=hardware
         )
-        say(f"{pluralize(nodes, 'machine')} started; all files of the lab are in {made.directory}")
+        echo(f"{pluralize(nodes, 'machine')} started; all files of the lab are in {made.directory}")
         if made.plan.slow > 1:
-            say(f"the machines are emulated, and their clocks run up to {made.plan.slow} times more slowly")
+            echo(f"the machines are emulated, and their clocks run up to {made.plan.slow} times more slowly")
         if not bare:
             _start_cluster(made)
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # the lab is complete, so an interrupt must not remove it
@@ -148,7 +148,7 @@ def up(
 
 def _start_cluster(made: Lab) -> None:
     try:
-        recipe = made.bootstrap(say)
+        recipe = made.bootstrap(echo)
         recipe.bring_up()
         recipe.wait_until_up()
     except LabError as failure:
@@ -170,7 +170,7 @@ def down(name: str) -> None:
       quorate lab down
     """
     current = destroy_lab(default_directory(name))
-    say(f"lab {name} is deleted" if current else f"there was no lab {name}")
+    echo(f"lab {name} is deleted" if current else f"there was no lab {name}")
 
 
 @lab.command()
@@ -189,16 +189,16 @@ def status(name: str, as_json: bool) -> None:
     machines, cuts = found.status()
     if as_json:
         data = {"machines": [asdict(machine) for machine in machines], "cuts": [asdict(cut) for cut in cuts]}
-        say_json({**data, "weak_isolation": found.has_weak_isolation}, indent=1)
+        echo_json({**data, "weak_isolation": found.has_weak_isolation}, indent=1)
         return
     for machine in machines:
         addresses = " ".join(f"{network}={address}" for network, address in machine.addresses.items())
         running = " ".join(f"{role}:{','.join(map(str, pids))}" for role, pids in machine.processes.items())
-        say(f"{machine.name:8} {machine.state:7} {addresses}  {running or 'no processes'}")
+        echo(f"{machine.name:8} {machine.state:7} {addresses}  {running or 'no processes'}")
     for cut_off in cuts:
-        say(f"cut on network {cut_off.network}: packets from {cut_off.sender} to {cut_off.receiver} are lost")
+        echo(f"cut on network {cut_off.network}: packets from {cut_off.sender} to {cut_off.receiver} are lost")
     if found.has_weak_isolation:
-        say(WEAK_ISOLATION)
+        echo(WEAK_ISOLATION)
 
 
 @lab.command()
@@ -284,7 +284,7 @@ def cut(
     if delay is not None:
         refuse_options("with --delay", "other", "cuts_all", "heal", "one_way")
         found = Lab.find(name)
-        found.virtual.delay(found.machine(required(one, "ONE")), parse_networks(networks), delay, loss or 0)
+        found.virtual.delay(found.machine(require_argument(one, "ONE")), parse_networks(networks), delay, loss or 0)
         return
     refuse_options("without --delay", "loss")
     if heal:
@@ -294,7 +294,7 @@ def cut(
         refuse_options("with --all", "one", "other", "one_way")
         Lab.find(name).partition_all(networks)
     else:
-        ends = required(one, "ONE"), required(other, "OTHER")
+        ends = require_argument(one, "ONE"), require_argument(other, "OTHER")
         Lab.find(name).partition(*ends, one_way=one_way, networks=networks)
 
 
@@ -322,7 +322,7 @@ def disk(name: str, node: str, disks: tuple[str, ...], what: str) -> None:
         refuse_options(f"with `{what}`", "disks")
         found.set_storage(node, available=what == "back")
         return
-    for one in required(disks or None, "DISK"):
+    for one in require_argument(disks or None, "DISK"):
         found.virtual.set_failing(found.machine(node), one, failing=what == "fail")
 
 

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.completion import ObjectName
-from quorate.cli.session import Session, chosen_flag, reads, refuse_options, required
+from quorate.cli.completion import ObjectNameType
+from quorate.cli.session import Session, chosen_flag, read_command, refuse_options, require_argument
 
 
 @click.command("what-if")
-@click.argument("names", nargs=-1, metavar="[NAME]...", type=ObjectName("nodes"))
+@click.argument("names", nargs=-1, metavar="[NAME]...", type=ObjectNameType("nodes"))
 @click.option("--node-loss", is_flag=True, help="Assume that the named nodes fail at the same time.")
 @click.option("--site-loss", is_flag=True, help="Assume that all nodes of the named site fail.")
 @click.option("--domain-loss", is_flag=True, help="Assume that all nodes of the named rack, chassis or site fail.")
 @click.option("--quorum-loss", is_flag=True, help="Assume that the quorum storage or witness fails.")
-@reads
+@read_command
 def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None:
     r"""Show what would happen after a failure.
 
@@ -32,14 +32,14 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
 
     loss = chosen_flag(**losses).replace("_", "-")
     if loss not in {"", "quorum-loss"}:
-        return show_loss(session, loss, ",".join(required(names or None, "NAME")))
+        return show_failure_preview(session, loss, ",".join(require_argument(names or None, "NAME")))
     refuse_options("without --node-loss, --site-loss or --domain-loss", "names")
     if loss:
-        return show_loss(session, loss)
+        return show_failure_preview(session, loss)
     session.show(session.cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S))
 
 
-def show_loss(session: Session, *path: str) -> None:
+def show_failure_preview(session: Session, *path: str) -> None:
     """Print the predicted effects of a failure. `path` is the API route after `/v1/what-if`."""
     from quorate.client.connection import FORECAST_TIMEOUT_S
     from quorate.schema.previews import Preview

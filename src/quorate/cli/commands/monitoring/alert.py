@@ -7,14 +7,14 @@ from collections.abc import Callable
 
 import click
 
-from quorate.cli.amounts import Amount
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.noun import Noun
-from quorate.cli.secret_files import secret_file_option, secrets_in
-from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
+from quorate.cli.amounts import QuantityType
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.secret_files import read_secret_files, secret_file_option
+from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
 
 
-@click.group(cls=Noun)
+@click.group(cls=PropertyCommandGroup)
 def alert() -> None:
     """Configure who is notified of problems, and how.
 
@@ -22,35 +22,35 @@ def alert() -> None:
     """
 
 
-def _settings(function: Callable[..., None]) -> Callable[..., None]:
+def _receiver_options(function: Callable[..., None]) -> Callable[..., None]:
     for option in (
         secret_file_option,
         click.option(
             "--alive-every",
             "alive_every_s",
             metavar="TIME",
-            type=Amount("s"),
+            type=QuantityType("s"),
             help="Send no alerts to this webhook, but a heartbeat at this interval while the cluster works. An "
             "external monitor then notices if all nodes are down. At least 10s; 0 turns it off.",
         ),
         click.option(
             "--user",
-            callback=not_empty,
+            callback=reject_empty,
             metavar="USER",
             help="User at the mail server (its password: --secret-file password=FILE), or system user that runs the "
             "command.",
         ),
-        click.option("--sender", callback=not_empty, metavar="ADDRESS", help="Mail address of the sender."),
+        click.option("--sender", callback=reject_empty, metavar="ADDRESS", help="Mail address of the sender."),
         click.option(
             "--server",
-            callback=not_empty,
+            callback=reject_empty,
             metavar="HOST[:PORT]",
             help="Mail server. Default, and with `-`: the mail server of the node that sends the mail.",
         ),
         click.option(
             "--kind",
             "kinds",
-            callback=not_empty,
+            callback=reject_empty,
             multiple=True,
             metavar="KIND",
             help="Send only such alerts: `incident`, or the code of a problem, such as group_not_online. Repeat the "
@@ -66,7 +66,7 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
     return function
 
 
-def _text(value: str | None) -> str | None:
+def _dash_to_empty(value: str | None) -> str | None:
     """`-` stands for the empty string, which these options reject."""
     return "" if value == "-" else value
 
@@ -75,24 +75,24 @@ def _text(value: str | None) -> str | None:
 @click.argument("name", metavar="RECEIVER")
 @click.option(
     "--mail",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="ADDRESS",
     help="Send mail to this address. Separate several addresses by commas.",
 )
 @click.option(
     "--webhook",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="URL",
     help="POST alerts to this URL. If the URL is a secret, write `-`, and pass it with --secret-file url=FILE.",
 )
 @click.option(
     "--command",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="FILE",
     help="Run this program on the node that sends the alert. Needs --user.",
 )
-@_settings
-@changes
+@_receiver_options
+@change_command
 def create(
     session: Session,
     name: str,
@@ -127,14 +127,14 @@ def create(
     request = NewAlertReceiver(
         name=name,
         way=way,  # type: ignore[arg-type]
-        target=_text(target) or "",
+        target=_dash_to_empty(target) or "",
         severity=severity or "warning",  # type: ignore[arg-type]
         kinds=kinds,
-        server=_text(server) or "",
-        sender=_text(sender) or "",
-        user=_text(user) or "",
+        server=_dash_to_empty(server) or "",
+        sender=_dash_to_empty(sender) or "",
+        user=_dash_to_empty(user) or "",
         alive_every_s=alive_every_s or 0,
-        secrets=secrets_in(secrets),
+        secrets=read_secret_files(secrets),
     )
     session.finish(
         session.change("POST", "alert-receivers", body=request), f"created; try it: quorate alert test {name}"
@@ -148,13 +148,13 @@ def create(
 )
 @click.option(
     "--target",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="TARGET",
     help="New mail address, webhook URL or program. If the URL is a secret, write `-`, and pass it with "
     "--secret-file url=FILE.",
 )
-@_settings
-@changes
+@_receiver_options
+@change_command
 def change(
     session: Session,
     name: str,
@@ -181,21 +181,21 @@ def change(
 
     request = AlertReceiverChange(
         way=way,  # type: ignore[arg-type]
-        target=_text(target),
+        target=_dash_to_empty(target),
         severity=severity,  # type: ignore[arg-type]
         kinds=() if kinds == ("all",) else kinds or None,
-        server=_text(server),
-        sender=_text(sender),
-        user=_text(user),
+        server=_dash_to_empty(server),
+        sender=_dash_to_empty(sender),
+        user=_dash_to_empty(user),
         alive_every_s=alive_every_s,
-        secrets=dict(secrets_in(secrets)),
+        secrets=dict(read_secret_files(secrets)),
     )
     session.finish(session.change("PATCH", "alert-receivers", name, body=request), "changed")
 
 
 @alert.command()
 @click.argument("name", metavar="RECEIVER")
-@changes
+@change_command
 def delete(session: Session, name: str) -> None:
     r"""Delete an alert receiver.
 
@@ -209,7 +209,7 @@ def delete(session: Session, name: str) -> None:
 @alert.command("list")
 @click.argument("name", metavar="[RECEIVER]", required=False)
 @click.option("--history", is_flag=True, help="List the last 100 alerts instead, and who was notified.")
-@reads
+@read_command
 def list_receivers(session: Session, name: str | None, history: bool) -> None:
     r"""List the alert receivers, or the alerts that were sent.
 
@@ -234,7 +234,7 @@ def list_receivers(session: Session, name: str | None, history: bool) -> None:
 
 @alert.command("test")
 @click.argument("name", metavar="RECEIVER")
-@reads
+@read_command
 def check(session: Session, name: str) -> None:
     r"""Send a test alert.
 
@@ -249,4 +249,4 @@ def check(session: Session, name: str) -> None:
 
     found = session.cluster.request(AlertTest, "POST", "alert-receivers", name, "test")
     session.show(found)
-    sys.exit(Exit.OK if found.succeeded else Exit.FAILED)
+    sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)

@@ -7,11 +7,11 @@ from typing import Final
 
 import click
 
-from quorate.cli.session import Session, not_empty, reads, refuse_options
-from quorate.cli.terminal import say, say_json
+from quorate.cli.session import Session, read_command, refuse_options, reject_empty
+from quorate.cli.terminal import echo, echo_json
 
-RECENT: Final = 30
-IDLE_S: Final = 1.0
+DEFAULT_EVENT_COUNT: Final = 30
+IDLE_TIMEOUT_S: Final = 1.0
 """Without --follow, stop after this long without an event. The daemon sends past events immediately."""
 
 
@@ -22,12 +22,12 @@ IDLE_S: Final = 1.0
     "--limit",
     type=click.IntRange(1, 1000),
     metavar="N",
-    help=f"Begin with the last N events. Default: {RECENT}, and none with --follow.",
+    help=f"Begin with the last N events. Default: {DEFAULT_EVENT_COUNT}, and none with --follow.",
 )
 @click.option(
-    "--after", default="", callback=not_empty, metavar="ID", help="Begin after this event. `--json` shows the IDs."
+    "--after", default="", callback=reject_empty, metavar="ID", help="Begin after this event. `--json` shows the IDs."
 )
-@reads
+@read_command
 def events(session: Session, follow: bool, limit: int | None, after: str) -> None:
     r"""Print the recent events of the cluster, or follow them.
 
@@ -48,17 +48,17 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
         newest = next((one.id for one in stream), "")  # a new stream begins with its position: RUN-NUMBER
     if newest and not after:
         run, _, number = newest.rpartition("-")
-        after = f"{run}-{max(int(number) - (limit or (0 if follow else RECENT)), 0)}"
+        after = f"{run}-{max(int(number) - (limit or (0 if follow else DEFAULT_EVENT_COUNT)), 0)}"
     if after == newest and not follow:
         return
     day = ""
-    for event in session.cluster.watch(after=after, idle_s=None if follow else IDLE_S, reconnects=follow):
+    for event in session.cluster.watch(after=after, idle_s=None if follow else IDLE_TIMEOUT_S, reconnects=follow):
         if session.as_json:
-            say_json(with_all_fields(event))
+            echo_json(with_all_fields(event))
         else:
             if not follow and event.at[:10] not in {day, ""}:
-                say(day := event.at[:10])
+                echo(day := event.at[:10])
             for line in event_lines(event):
-                say(line)
+                echo(line)
         if event.id == newest and not follow:
             return

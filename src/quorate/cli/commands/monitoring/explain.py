@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.completion import ObjectName
-from quorate.cli.session import Session, reads, required
+from quorate.cli.completion import ObjectNameType
+from quorate.cli.session import Session, read_command, require_argument
 
 
 @click.command()
-@click.argument("kind", metavar="[group|node|resource]", type=ObjectName("groups"), required=False)
-@click.argument("name", metavar="NAME", type=ObjectName(), required=False)
-@reads
+@click.argument("kind", metavar="[group|node|resource]", type=ObjectNameType("groups"), required=False)
+@click.argument("name", metavar="NAME", type=ObjectNameType(), required=False)
+@read_command
 def explain(session: Session, kind: str | None, name: str | None) -> None:
     r"""Explain the state of a group, node or resource.
 
@@ -37,7 +37,7 @@ def explain(session: Session, kind: str | None, name: str | None) -> None:
         "resource": ResourceExplanation,
     }
     if name is None:
-        name = required(kind, "NAME")
+        name = require_argument(kind, "NAME")
         kind = "resource" if "/" in name else None
     if kind is not None:
         kind = click.Choice(tuple(views)).convert(kind, None, click.get_current_context())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, changes, not_empty, reads
+from quorate.cli.session import Session, change_command, read_command, reject_empty
 
 
 @click.group()
@@ -14,12 +14,12 @@ def incident() -> None:
 
 @incident.command("list")
 @click.option(
-    "--group", metavar="GROUP", default="", callback=not_empty, help="Show only incidents that affected this group."
+    "--group", metavar="GROUP", default="", callback=reject_empty, help="Show only incidents that affected this group."
 )
 @click.option(
     "--limit", type=click.IntRange(1, 10_000), metavar="N", help="Show only the newest N incidents. Default: all."
 )
-@reads
+@read_command
 def list_incidents(session: Session, group: str, limit: int | None) -> None:
     r"""List past failures that moved groups, newest first.
 
@@ -37,7 +37,7 @@ def list_incidents(session: Session, group: str, limit: int | None) -> None:
 
 @incident.command("show")
 @click.argument("incident_id", metavar="[ID]", default="last")
-@reads
+@read_command
 def show(session: Session, incident_id: str) -> None:
     r"""Explain a past failure that moved groups.
 
@@ -56,7 +56,7 @@ def show(session: Session, incident_id: str) -> None:
 @incident.command("note")
 @click.argument("incident_id", metavar="ID")
 @click.argument("text", metavar="TEXT")
-@changes
+@change_command
 def note(session: Session, incident_id: str, text: str) -> None:
     r"""Add a note to an incident.
 

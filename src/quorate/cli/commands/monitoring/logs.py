@@ -8,30 +8,30 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.completion import ObjectName
-from quorate.cli.session import SERVICE_RESTART_S, Session, print_problem, reads, refuse_options
-from quorate.cli.terminal import say, say_json
+from quorate.cli.completion import ObjectNameType
+from quorate.cli.session import DAEMON_RESTART_TIMEOUT_S, Session, print_problem, read_command, refuse_options
+from quorate.cli.terminal import echo, echo_json
 
 if TYPE_CHECKING:
     from quorate.schema.support import ResourceLog
 
 FOLLOW_INTERVAL_S: Final = 1.0
-MAX_LINES: Final = 1000
+MAX_LOG_LINES: Final = 1000
 
 
 @click.command()
-@click.argument("name", metavar="GROUP|RESOURCE", type=ObjectName("resources"))
+@click.argument("name", metavar="GROUP|RESOURCE", type=ObjectNameType("resources"))
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines, also after a failover.")
 @click.option(
     "-n",
     "--limit",
-    type=click.IntRange(1, MAX_LINES),
+    type=click.IntRange(1, MAX_LOG_LINES),
     default=30,
     metavar="N",
     help="Show the last N lines. Default: 30.",
 )
 @click.option("--runs", is_flag=True, help="List the last runs of a scheduled job instead, newest first.")
-@reads
+@read_command
 def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> None:
     r"""Show the logs of a service or resource, from all nodes.
 
@@ -53,7 +53,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     if runs:
         refuse_options("with --runs", "follow", "limit")
         return session.show(session.fetch(JobRunList, "resources", name, "runs"))
-    session.retry_for_s = SERVICE_RESTART_S if follow else 0.0
+    session.retry_for_s = DAEMON_RESTART_TIMEOUT_S if follow else 0.0
     cursors = {name: ""}
     try:
         found = _read(session, cursors, limit)
@@ -67,19 +67,19 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     if found.silent:
         print_problem(warning("log_incomplete", nodes=", ".join(found.silent)))
     if not (found.lines or follow):
-        say(f"{name} has not logged anything")
+        echo(f"{name} has not logged anything")
     while True:
         for line in found.lines:
             if session.as_json:
-                say_json(with_all_fields(line))
+                echo_json(with_all_fields(line))
             else:
                 at = datetime.fromtimestamp(line.at_us / 1_000_000, UTC)
                 level = "" if line.level == "info" else f"{line.level}: "
-                say(f"{at:%F %T} {line.node}  {level}{line.text}")
+                echo(f"{at:%F %T} {line.node}  {level}{line.text}")
         if not follow:
             return None
         time.sleep(FOLLOW_INTERVAL_S)
-        found = _read(session, cursors, MAX_LINES)
+        found = _read(session, cursors, MAX_LOG_LINES)
 
 
 def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:

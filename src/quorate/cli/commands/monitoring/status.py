@@ -6,8 +6,8 @@ import sys
 
 import click
 
-from quorate.cli.session import Session, reads, refuse_options
-from quorate.cli.terminal import say
+from quorate.cli.session import Session, read_command, refuse_options
+from quorate.cli.terminal import echo
 
 
 @click.command()
@@ -18,7 +18,7 @@ from quorate.cli.terminal import say
     "plugin of Nagios does.",
 )
 @click.option("-v", "--verbose", is_flag=True, help="Also show the epoch, the revision and the network metrics.")
-@reads
+@read_command
 def status(session: Session, check: bool, verbose: bool) -> None:
     r"""Show the problems, nodes and groups of the cluster.
 
@@ -35,24 +35,24 @@ def status(session: Session, check: bool, verbose: bool) -> None:
 
         return session.show(session.fetch(ClusterStatus, "cluster"), lambda found: status_page(found, verbose=verbose))
     refuse_options("with --check", "verbose")
-    code, summary = _health(session)
+    code, summary = _nagios_status(session)
     word = ("OK", "WARNING", "CRITICAL", "UNKNOWN")[code]
     if session.as_json:
         session.print_json({"state": word, "summary": summary})
     else:
-        say(f"QUORATE {word} - {summary}")
+        echo(f"QUORATE {word} - {summary}")
     sys.exit(code)
 
 
-def _health(session: Session) -> tuple[int, str]:
-    from quorate.cli.failures import problems_of
+def _nagios_status(session: Session) -> tuple[int, str]:
+    from quorate.cli.failures import classify_exception
     from quorate.model.problems import Severity
     from quorate.schema.objects import ClusterStatus
 
     try:
         found = session.fetch(ClusterStatus, "cluster")
     except Exception as failure:
-        if (known := problems_of(failure)) is None:
+        if (known := classify_exception(failure)) is None:
             raise
         return 3, known[0][0].what
     errors = [one for one in found.problems if one.severity is Severity.ERROR]

@@ -7,12 +7,12 @@ import sys
 
 import click
 
-from quorate.cli.session import Session, shows_live
-from quorate.cli.terminal import keep_columns
+from quorate.cli.session import Session, fullscreen_command
+from quorate.cli.terminal import use_fixed_width_replacements
 
 
 @click.command()
-@shows_live
+@fullscreen_command
 def top(session: Session) -> None:
     r"""Monitor and manage the cluster in this terminal.
 
@@ -34,9 +34,9 @@ def top(session: Session) -> None:
         raise Refused([error("terminal_needed")])
     session.fetch(WhoAmI, "me")  # without a cluster, fail like any other command
     session.close()
-    from quorate.cli.top.app import Top
+    from quorate.cli.top.app import TopApp
 
-    keep_columns()
-    screen = Top(session.endpoint)
+    use_fixed_width_replacements()
+    screen = TopApp(session.endpoint)
     screen.run()
     sys.exit(screen.return_code)

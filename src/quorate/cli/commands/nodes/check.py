@@ -7,12 +7,12 @@ from typing import Any
 
 import click
 
-from quorate.cli.amounts import Amount
-from quorate.cli.noun import Noun
-from quorate.cli.session import Session, changes, not_empty, reads
+from quorate.cli.amounts import QuantityType
+from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.session import Session, change_command, read_command, reject_empty
 
 
-@click.group(cls=Noun)
+@click.group(cls=PropertyCommandGroup)
 def check() -> None:
     """Move groups off nodes that fail a health check.
 
@@ -21,7 +21,7 @@ def check() -> None:
     """
 
 
-def _settings(function: Callable[..., None]) -> Callable[..., None]:
+def _check_options(function: Callable[..., None]) -> Callable[..., None]:
     times = {
         (
             "--recovery",
@@ -38,10 +38,10 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
             metavar="N",
             help="Consecutive failed attempts after which the check fails. Default: 3.",
         ),
-        *(click.option(*n, metavar="TIME", type=Amount("ms"), help=h) for n, h in times.items()),
+        *(click.option(*n, metavar="TIME", type=QuantityType("ms"), help=h) for n, h in times.items()),
         click.option(
             "--user",
-            callback=not_empty,
+            callback=reject_empty,
             metavar="USER",
             help="System user that runs the commands of the check.",
         ),
@@ -53,8 +53,8 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
 @check.command()
 @click.argument("name")
 @click.argument("targets", metavar="TARGET...", nargs=-1, required=True)
-@_settings
-@changes
+@_check_options
+@change_command
 def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: ANN401 - click has checked them
     r"""Create a check. One target that succeeds is enough.
 
@@ -84,13 +84,13 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
 @click.option(
     "--target",
     "targets",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="TARGET",
     multiple=True,
     help="New target of the check. Can be repeated.",
 )
-@_settings
-@changes
+@_check_options
+@change_command
 def change(session: Session, /, name: str, targets: tuple[str, ...], **settings: Any) -> None:  # noqa: ANN401 - the same
     r"""Change a check. New targets replace all previous ones.
 
@@ -106,7 +106,7 @@ def change(session: Session, /, name: str, targets: tuple[str, ...], **settings:
 
 @check.command()
 @click.argument("name", metavar="CHECK")
-@changes
+@change_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a check that no group needs.
 
@@ -119,7 +119,7 @@ def delete(session: Session, name: str) -> None:
 
 @check.command("list")
 @click.argument("name", metavar="[CHECK]", required=False)
-@reads
+@read_command
 def list_checks(session: Session, name: str | None) -> None:
     r"""List the checks, and the nodes on which they pass or fail.
 

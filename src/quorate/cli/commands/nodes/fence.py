@@ -7,14 +7,14 @@ from typing import Literal
 
 import click
 
-from quorate.cli.amounts import Amount
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.noun import Noun
-from quorate.cli.secret_files import secret_file_option, secrets_in
-from quorate.cli.session import Session, changes, not_empty, parse_pairs, reads
+from quorate.cli.amounts import QuantityType
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.secret_files import read_secret_files, secret_file_option
+from quorate.cli.session import Session, change_command, parse_pairs, read_command, reject_empty
 
 
-@click.group(cls=Noun)
+@click.group(cls=PropertyCommandGroup)
 def fence() -> None:
     """Set up and test fence devices (STONITH).
 
@@ -24,7 +24,7 @@ def fence() -> None:
 
 @fence.command("list")
 @click.argument("name", metavar="[DEVICE]", required=False)
-@reads
+@read_command
 def list_devices(session: Session, name: str | None) -> None:
     r"""List the fence devices, and the nodes that have none.
 
@@ -84,7 +84,7 @@ def list_devices(session: Session, name: str | None) -> None:
 @click.option(
     "--delay",
     "delay_ms",
-    type=Amount("ms"),
+    type=QuantityType("ms"),
     default=0,
     help="Wait this long before this device fences a failed node. If the node returns in this time, it is not fenced.",
 )
@@ -98,12 +98,12 @@ def list_devices(session: Session, name: str | None) -> None:
 @click.option(
     "--call-timeout",
     "call_timeout_s",
-    type=Amount("s"),
+    type=QuantityType("s"),
     default="30s",
     show_default=True,
     help="Timeout of one call of the fence agent.",
 )
-@changes
+@change_command
 def create(
     session: Session,
     name: str,
@@ -135,7 +135,7 @@ def create(
         agent=agent,
         plugs=parse_pairs("--node", plugs),
         parameters=_parameters(parameters),
-        secrets=secrets_in(secrets),
+        secrets=read_secret_files(secrets),
         action="reboot" if action == "reboot" else "off",
         level=level,
         delay_ms=delay_ms,
@@ -155,7 +155,7 @@ def create(
     help="Set a parameter of the fence agent. `NAME=` removes the parameter. For passwords, use --secret-file.",
 )
 @secret_file_option
-@click.option("--agent", metavar="PROGRAM", callback=not_empty, help="Use another fence agent.")
+@click.option("--agent", metavar="PROGRAM", callback=reject_empty, help="Use another fence agent.")
 @click.option(
     "--node",
     "plugs",
@@ -169,10 +169,12 @@ def create(
     help="What the device does with an unreachable node: power it off, or reboot it.",
 )
 @click.option("--level", type=int, metavar="1-9", help="Order of this device if a node has several. Level 1 is first.")
-@click.option("--delay", "delay_ms", type=Amount("ms"), help="Wait this long before fencing a failed node.")
+@click.option("--delay", "delay_ms", type=QuantityType("ms"), help="Wait this long before fencing a failed node.")
 @click.option("--retries", type=int, metavar="N", help="Retry a failed call of the fence agent at most N times.")
-@click.option("--call-timeout", "call_timeout_s", type=Amount("s"), help="Timeout of one call of the fence agent.")
-@changes
+@click.option(
+    "--call-timeout", "call_timeout_s", type=QuantityType("s"), help="Timeout of one call of the fence agent."
+)
+@change_command
 def set_parameters(
     session: Session,
     name: str,
@@ -198,7 +200,7 @@ def set_parameters(
 
     request = FenceChange(
         parameters={entry: value or None for entry, value in _parameters(parameters).items()},
-        secrets=dict(secrets_in(secrets)),
+        secrets=dict(read_secret_files(secrets)),
         agent=agent,
         plugs=parse_pairs("--node", plugs) or None,
         action=action,
@@ -212,7 +214,7 @@ def set_parameters(
 
 @fence.command()
 @click.argument("name", metavar="DEVICE")
-@changes
+@change_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a fence device.
 
@@ -227,7 +229,7 @@ def delete(session: Session, name: str) -> None:
 
 @fence.command("test")
 @click.argument("name", metavar="DEVICE")
-@reads
+@read_command
 def check(session: Session, name: str) -> None:
     r"""Test a fence device without fencing a node.
 
@@ -242,7 +244,7 @@ def check(session: Session, name: str) -> None:
 
     found = session.fetch(FenceTest, "fence", name, "test")
     session.show(found)
-    sys.exit(Exit.OK if found.succeeded else Exit.FAILED)
+    sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)
 
 
 def _parameters(given: tuple[str, ...]) -> dict[str, str]:

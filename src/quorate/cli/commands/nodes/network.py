@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.noun import Noun
+from quorate.cli.noun import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
-from quorate.cli.session import Session, changes, chosen_flag, reads, refuse_options
+from quorate.cli.session import Session, change_command, chosen_flag, read_command, refuse_options
 from quorate.model.cluster.topology import ROLES
 
 
-@click.group(cls=Noun)
+@click.group(cls=PropertyCommandGroup)
 def network() -> None:
     """Show and change the cluster's networks and network interfaces."""
 
@@ -19,7 +19,7 @@ def network() -> None:
 @click.argument("name", metavar="[NETWORK]", required=False)
 @click.option("--interfaces", is_flag=True, help="List the network interfaces of all nodes, or show the named one.")
 @click.option("--matrix", is_flag=True, help="Show the heartbeats between all nodes, with round-trip times and losses.")
-@reads
+@read_command
 def list_networks(session: Session, name: str | None, interfaces: bool, matrix: bool) -> None:
     r"""List the networks or interfaces with their states.
 
@@ -80,7 +80,7 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
     help="Set a property of the network by its name, for example role=cluster. `NAME=` restores the default.",
 )
 @click.option("--interface", is_flag=True, help="Change the named network interface. It has only a description.")
-@changes
+@change_command
 def set_network(
     session: Session, /, name: str, interface: bool, properties: tuple[str, ...], **common: str | None
 ) -> None:

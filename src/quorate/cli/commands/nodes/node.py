@@ -6,15 +6,22 @@ import click
 
 from quorate.cli.commands.maintenance import of_node
 from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certificate, run, state
-from quorate.cli.noun import Noun
+from quorate.cli.noun import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
-from quorate.cli.questions import ask
-from quorate.cli.session import SERVICE_RESTART_S, Session, changes, not_empty, reads, refuse_options
-from quorate.cli.stop_result import finish_after, node_ended, node_restarted
+from quorate.cli.questions import prompt
+from quorate.cli.session import (
+    DAEMON_RESTART_TIMEOUT_S,
+    Session,
+    change_command,
+    read_command,
+    refuse_options,
+    reject_empty,
+)
+from quorate.cli.stop_result import has_node_restarted, has_node_stopped, wait_and_finish
 from quorate.model.messages.message import with_kind
 
 
-@click.group(cls=Noun, places={"check": "nodes.check:check"})
+@click.group(cls=PropertyCommandGroup, places={"check": "nodes.check:check"})
 def node() -> None:
     """Add, run, pause, drain, stop, restart and evict nodes."""
 
@@ -24,7 +31,7 @@ for _command in (join, run, renew_certificate, state, cleanup, of_node):
 
 
 @node.command("list")
-@reads
+@read_command
 def list_nodes(session: Session) -> None:
     r"""List all nodes with their states.
 
@@ -40,7 +47,7 @@ def list_nodes(session: Session) -> None:
 @node.command()
 @click.argument("name", metavar="NODE")
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
-@reads
+@read_command
 def show(session: Session, name: str, with_defaults: bool) -> None:
     r"""Show one node: its state, vote, groups and addresses.
 
@@ -55,7 +62,7 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
 
 @node.command()
 @click.argument("name", metavar="NODE")
-@changes
+@change_command
 def pause(session: Session, name: str) -> None:
     r"""Pause (cordon) a node, so that it takes no new groups.
 
@@ -81,7 +88,7 @@ def pause(session: Session, name: str) -> None:
 @click.option(
     "--from-quarantine", is_flag=True, help="Only clear the node's quarantine and failure count, so that it can rejoin."
 )
-@changes
+@change_command
 def resume(session: Session, name: str, failback: str, from_quarantine: bool) -> None:
     r"""Resume a paused, drained or quarantined node.
 
@@ -111,11 +118,11 @@ def resume(session: Session, name: str, failback: str, from_quarantine: bool) ->
     "target",
     default="",
     metavar="NODE",
-    callback=not_empty,
+    callback=reject_empty,
     help="Move all groups to this node. By default, and if this node cannot take a group, the cluster chooses the "
     "best node.",
 )
-@changes
+@change_command
 def drain(session: Session, name: str, target: str) -> None:
     r"""Pause a node and move all its groups away.
 
@@ -134,7 +141,7 @@ def drain(session: Session, name: str, target: str) -> None:
 
 @node.command()
 @click.argument("name", metavar="NODE")
-@changes
+@change_command
 def stop(session: Session, name: str) -> None:
     r"""Stop a node after its groups have moved away.
 
@@ -149,13 +156,13 @@ def stop(session: Session, name: str) -> None:
     if session.wait_s is not None and changed.outcome == "accepted":
         # The stopping node itself has responded, so it cannot report that it has stopped.
         here = _is_this_machine(name)
-        finish_after(session, changed, "stopped", lambda: node_ended(session, here=here))
+        wait_and_finish(session, changed, "stopped", lambda: has_node_stopped(session, here=here))
     session.finish(changed, "stopped", "is stopping; its groups move away first")
 
 
 @node.command()
 @click.argument("name", metavar="[NODE]", required=False)
-@changes
+@change_command
 def upgrade(session: Session, name: str | None) -> None:
     r"""Upgrade a node in place, while its groups keep running.
 
@@ -166,14 +173,14 @@ def upgrade(session: Session, name: str | None) -> None:
     Example:
       quorate node upgrade node2 --wait
     """
-    session.retry_for_s = SERVICE_RESTART_S  # the responding daemon may be the one that is replaced
-    changed = session.change("POST", "nodes", name or _this_node(), "upgrade")
+    session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
+    changed = session.change("POST", "nodes", name or _local_node_name(), "upgrade")
     session.finish(changed, "upgraded", "is being upgraded; its groups run on")
 
 
 @node.command()
 @click.argument("name", metavar="NODE")
-@changes
+@change_command
 def restart(session: Session, name: str) -> None:
     r"""Restart a node after its groups have moved away.
 
@@ -189,7 +196,7 @@ def restart(session: Session, name: str) -> None:
     previous = session.fetch(NodeView, "nodes", name).incarnation
     changed = session.change("POST", "nodes", name, "restart")
     if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has responded
-        finish_after(session, changed, "restarted", lambda: node_restarted(session, name, previous))
+        wait_and_finish(session, changed, "restarted", lambda: has_node_restarted(session, name, previous))
     session.finish(changed, "restarted", "is restarting; its groups move away first")
 
 
@@ -198,7 +205,7 @@ def restart(session: Session, name: str) -> None:
 @click.option(
     "--force", is_flag=True, help="Evict the node even if no other node can take its groups. These groups go offline."
 )
-@changes
+@change_command
 def evict(session: Session, name: str, force: bool) -> None:
     r"""Remove a node from the cluster permanently.
 
@@ -217,14 +224,14 @@ def evict(session: Session, name: str, force: bool) -> None:
     here = _is_this_machine(name)
     changed = session.change("POST", "nodes", name, "evict", body=EvictRequest(force=force))
     if here and session.wait_s is not None and changed.outcome == "accepted":
-        finish_after(session, changed, "evicted", _is_evicted)
+        wait_and_finish(session, changed, "evicted", _is_evicted)
     session.finish(changed, "evicted", "is being evicted; its groups move away first")
 
 
 @node.command("set")
 @click.argument("name", metavar="NODE")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
-@changes
+@change_command
 def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set properties of a node.
 
@@ -241,7 +248,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
 @node.command("rebuild-member")
 @click.argument("name", metavar="NODE")
 @click.option("--force", is_flag=True, help="Rebuild the node's etcd member even if it is not corrupt.")
-@changes
+@change_command
 def rebuild_member(session: Session, name: str, force: bool) -> None:
     r"""Rebuild the etcd member of a node.
 
@@ -262,7 +269,7 @@ def rebuild_member(session: Session, name: str, force: bool) -> None:
 @node.command()
 @click.argument("name", metavar="NODE")
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
-@changes
+@change_command
 def fence(session: Session, name: str, yes: bool) -> None:
     r"""Fence a node: power it off with its fence device.
 
@@ -273,15 +280,15 @@ def fence(session: Session, name: str, yes: bool) -> None:
     Example:
       quorate node fence node2
     """
-    from quorate.cli.commands.failover_tests.what_if import show_loss
+    from quorate.cli.commands.failover_tests.what_if import show_failure_preview
     from quorate.model.problems import Refused, error, quoted
 
     found = session.change("POST", "nodes", name, "fence", preview=True)
     if session.preview or not (yes or session.as_json):
-        show_loss(session, "node-loss", found.name)
+        show_failure_preview(session, "node-loss", found.name)
     if session.preview:
         return
-    if not yes and (typed := ask(f"To switch {with_kind(found.name)} off, type its name", "--yes")) != found.name:
+    if not yes and (typed := prompt(f"To switch {with_kind(found.name)} off, type its name", "--yes")) != found.name:
         raise Refused([error("fence_not_confirmed", given=quoted(typed), node=found.name)])
     session.wait_s = session.timeout_s
     session.finish(session.change("POST", "nodes", name, "fence"), "fenced", failed="not fenced")
@@ -290,7 +297,7 @@ def fence(session: Session, name: str, yes: bool) -> None:
 @node.command("confirm-off")
 @click.argument("name", metavar="NODE")
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
-@changes
+@change_command
 def confirm_off(session: Session, name: str, yes: bool) -> None:
     r"""Confirm that an unreachable node is powered off.
 
@@ -309,7 +316,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 
     found = session.fetch(NodeView, "nodes", name)
     known = yes or session.preview
-    again = found.name if known else ask(f"If {with_kind(found.name)} is certainly off, type its name", "--yes")
+    again = found.name if known else prompt(f"If {with_kind(found.name)} is certainly off, type its name", "--yes")
     changed = session.change("POST", "nodes", name, "confirm-off", body=ConfirmOffRequest(name=again))
     session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
 
@@ -323,7 +330,7 @@ def _is_evicted() -> bool:
     return not file_paths.identity.exists() and not is_locked(file_paths.sentinel_lock)
 
 
-def _this_node() -> str:
+def _local_node_name() -> str:
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import local_state

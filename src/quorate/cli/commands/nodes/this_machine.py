@@ -10,10 +10,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.commands.cluster.create_cluster import node_name_option, numbers, port_option, short_host_name
-from quorate.cli.secret_files import join_token, token_options
-from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem
-from quorate.cli.terminal import say
+from quorate.cli.commands.cluster.create_cluster import (
+    node_name_option,
+    parse_number_pairs,
+    port_option,
+    short_host_name,
+)
+from quorate.cli.secret_files import read_join_token, token_options
+from quorate.cli.session import Session, local_command, parse_pairs, print_problem, reject_empty
+from quorate.cli.terminal import echo
 from quorate.model.messages.message import with_kind
 from quorate.runtime.own_programs import python_module, start_command
 
@@ -37,7 +42,7 @@ if TYPE_CHECKING:
 @click.option(
     "--no-check", is_flag=True, help="Accept the given addresses even if this machine does not have them yet."
 )
-@local
+@local_command
 def join(
     session: Session,
     token: str | None,
@@ -72,29 +77,29 @@ def join(
     node_name = node_name or short_host_name()
     parameters = JoinOptions(
         addresses=reachable_cidrs(),
-        token=join_token(token, token_file),
+        token=read_join_token(token, token_file),
         node_name=node_name,
         networks=parse_pairs("--network", networks),
         version=metadata.version("quorate"),
-        ports=numbers("--port", ports),
+        ports=parse_number_pairs("--port", ports),
         check_addresses=not no_check,
     )
 
     def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
-        return enroll_with_retry(token, request, lambda text: say(text, err=True), time.sleep)
+        return enroll_with_retry(token, request, lambda text: echo(text, err=True), time.sleep)
 
     answer = join_cluster(FilePaths.from_environment(), parameters, enrol)
     if session.as_json:
         return session.print_json({"node": answer.node, "cluster": answer.cluster, "nodes": answer.nodes})
-    say(f"this machine is now {with_kind(node_name)} (number {answer.node}) of cluster {answer.cluster.name}")
-    say(f"next: start this node: {start_command()}")
+    echo(f"this machine is now {with_kind(node_name)} (number {answer.node}) of cluster {answer.cluster.name}")
+    echo(f"next: start this node: {start_command()}")
 
 
 @click.command()
 @click.option(
     "--root",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="DIR",
     help="Keep all files of the node below this directory. Default: the value of QUORATE_ROOT, or /.",
 )
@@ -164,7 +169,7 @@ def _check_installation(root: Path) -> dict[str, str]:
 
 
 @click.command("renew-certificate")
-@local
+@local_command
 def renew_certificate(session: Session) -> None:
     r"""Renew the certificate of this machine's node.
 
@@ -182,11 +187,11 @@ def renew_certificate(session: Session) -> None:
     reason = renew_certificate(FilePaths.from_environment(), always=True)
     if session.as_json:
         return session.print_json({"renewed": True, "reason": reason})
-    say(f"the certificate of this node is renewed: {reason}; a running node uses it within two minutes")
+    echo(f"the certificate of this node is renewed: {reason}; a running node uses it within two minutes")
 
 
 @click.command()
-@local
+@local_command
 def state(session: Session) -> None:
     r"""Show if this machine is a node, and if the node runs.
 
@@ -203,18 +208,18 @@ def state(session: Session) -> None:
     found = local_state(FilePaths.from_environment())
     if session.as_json:
         return session.print_json(found)
-    say(f"{found.description} ({found.value})")
+    echo(f"{found.description} ({found.value})")
     if found.number:
-        say(f"node {found.number}, {found.node}, of cluster {found.cluster}")
+        echo(f"node {found.number}, {found.node}, of cluster {found.cluster}")
     for directory in found.archived_states:
-        say(f"kept from a former membership: {directory}")
+        echo(f"kept from a former membership: {directory}")
     for problem in found.problems:
         print_problem(problem)
 
 
 @click.command()
 @click.option("--yes", is_flag=True, help="Confirm that this machine should leave its cluster. Required.")
-@local
+@local_command
 def cleanup(session: Session, yes: bool) -> None:
     r"""Remove this machine from a cluster that no longer exists.
 
@@ -232,6 +237,6 @@ def cleanup(session: Session, yes: bool) -> None:
     warnings = blocked_unit_warnings(FilePaths.from_environment())
     if session.as_json:
         return session.print_json({"changed": kept is not None, "kept": str(kept or ""), "warnings": warnings})
-    say(f"this machine no longer belongs to a cluster; its former files are in {kept}" if kept else "no change needed")
+    echo(f"this machine no longer belongs to a cluster; its former files are in {kept}" if kept else "no change needed")
     for problem in warnings:
         print_problem(problem)

@@ -13,10 +13,18 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.other_machines import Ssh, answer_words, host_names, measure, say_step, ssh_options, storage_options
-from quorate.cli.session import Session, not_empty, reads, refuse_options
-from quorate.cli.terminal import say, write_file_text
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.other_machines import (
+    SshSettings,
+    echo_step,
+    measure_hosts,
+    responder_arguments,
+    ssh_options,
+    storage_options,
+    validate_hosts,
+)
+from quorate.cli.session import Session, read_command, refuse_options, reject_empty
+from quorate.cli.terminal import echo, echo_file_content
 from quorate.model.text.formatting import pluralize
 from quorate.runtime.own_programs import python_module
 
@@ -25,19 +33,21 @@ if TYPE_CHECKING:
     from quorate.node.validation.joining import RunningCluster
     from quorate.node.validation.session import ValidationSession
 
-DEFAULT_PORT: Final = 7404
+DEFAULT_RENDEZVOUS_PORT: Final = 7404
 """The port on which `--wait-for` listens if the web console's port is disabled."""
 
 
 @click.command()
-@click.argument("hosts", metavar="[HOST]...", nargs=-1, callback=host_names)
+@click.argument("hosts", metavar="[HOST]...", nargs=-1, callback=validate_hosts)
 @click.option(
     "--wait-for",
     type=click.IntRange(1, 63),
     metavar="N",
     help="Check this machine and N others without ssh. The command prints what to type on the others.",
 )
-@click.option("--meet", callback=not_empty, metavar="WORD", help="Take part in the validation of a machine that waits.")
+@click.option(
+    "--meet", callback=reject_empty, metavar="WORD", help="Take part in the validation of a machine that waits."
+)
 @click.option("--this-machine", is_flag=True, help="Check only this machine.")
 @click.option(
     "--join",
@@ -48,7 +58,7 @@ DEFAULT_PORT: Final = 7404
 @click.option(
     "--storage",
     multiple=True,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="PATH",
     help="Also check if this shared directory or disk can be a quorum storage, which needs locks or reservations. "
     "Repeat the option for more paths.",
@@ -59,9 +69,9 @@ DEFAULT_PORT: Final = 7404
     help="Also reserve each disk of --storage for a few seconds. All other machines must be refused. Use this "
     "option only if no machine outside this validation uses the disks, because it could not write to them.",
 )
-@click.option("--html", metavar="FILE", callback=not_empty, help="Also write the report as an HTML file.")
+@click.option("--html", metavar="FILE", callback=reject_empty, help="Also write the report as an HTML file.")
 @click.option("--answer", is_flag=True, hidden=True, help="Take part in a validation that another machine has begun.")
-@reads
+@read_command
 def validate(
     session: Session,
     hosts: tuple[str, ...],
@@ -105,8 +115,8 @@ def validate(
         asyncio.run(respond_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
         return None
     if meet:
-        asyncio.run(_take_part(meet, storage))
-        return say("this machine has taken part; the report is on the machine that waited")
+        asyncio.run(_join_validation(meet, storage))
+        return echo("this machine has taken part; the report is on the machine that waited")
     if hosts:
         refuse_options("with names of machines", "this_machine", "endpoint")
     else:
@@ -121,8 +131,10 @@ def validate(
     if wait_for:
         refuse_options("with --wait-for", "this_machine", "endpoint")
         report = build_report(asyncio.run(_wait_for(wait_for, storage, cluster, reserve=reserve)), now)
-    elif hosts or this_machine or not _knows_cluster(session.endpoint):
-        report = build_report(asyncio.run(measure(hosts, Ssh(ssh, sudo), storage, cluster, reserve=reserve)), now)
+    elif hosts or this_machine or not _has_endpoints(session.endpoint):
+        report = build_report(
+            asyncio.run(measure_hosts(hosts, SshSettings(ssh, sudo), storage, cluster, reserve=reserve)), now
+        )
     else:
         refuse_options("in a running cluster", "storage")
         report = session.fetch(ValidationReport, "validation")
@@ -132,7 +144,7 @@ def validate(
 
         try:
             if html == "/dev/stdout":
-                write_file_text(report_as_html(report))
+                echo_file_content(report_as_html(report))
             else:
                 with locate_file(str(Path(html).absolute())) as location:
                     write_file(location.directory, location.name, report_as_html(report).encode(), 0o644)
@@ -144,12 +156,12 @@ def validate(
     has_failed = any(check.result == "failed" for check in report.checks)
     if hosts and not (has_failed or session.as_json):
         words = ("quorate", "cluster", "create", "NAME", *hosts, *["--sudo"] * sudo)
-        say("")
-        say(f"next: {'quorate token create' if cluster else shlex.join(words)}")
-    sys.exit(Exit.FAILED if has_failed else Exit.OK)
+        echo("")
+        echo(f"next: {'quorate token create' if cluster else shlex.join(words)}")
+    sys.exit(ExitStatus.FAILED if has_failed else ExitStatus.OK)
 
 
-def _knows_cluster(endpoint: str) -> bool:
+def _has_endpoints(endpoint: str) -> bool:
     """Raise NoConnection if it is ambiguous which cluster is meant."""
     from quorate.client.endpoints import find_endpoints
     from quorate.client.errors import NoConnection
@@ -208,25 +220,25 @@ async def _wait_for(
     from quorate.node.validation.session import open_command_session
 
     settings, own_name = load(FilePaths.from_environment().settings), socket.gethostname()
-    port = settings.heartbeat_port if cluster is not None else settings.console_port or DEFAULT_PORT
+    port = settings.heartbeat_port if cluster is not None else settings.console_port or DEFAULT_RENDEZVOUS_PORT
     where, paths = pluralize(count, "other machine"), storage_options(storage)
     others = await wait_for_machines(
         count,
         own_name,
         [(address, port) for address in reachable_addresses()],
-        lambda word: say_step(f"on {where}, run: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"),
+        lambda word: echo_step(f"on {where}, run: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"),
     )
     openings = {name: _ready(conversation) for name, conversation in others.items()}
     if cluster is None:
-        openings = {own_name: open_command_session(python_module("quorate", *answer_words(storage))), **openings}
-    return await measure_machines(openings, settings, say_step, storage=storage, reserves=reserve, cluster=cluster)
+        openings = {own_name: open_command_session(python_module("quorate", *responder_arguments(storage))), **openings}
+    return await measure_machines(openings, settings, echo_step, storage=storage, reserves=reserve, cluster=cluster)
 
 
 async def _ready(conversation: ValidationSession) -> ValidationSession:
     return conversation
 
 
-async def _take_part(word: str, storage: tuple[str, ...]) -> None:
+async def _join_validation(word: str, storage: tuple[str, ...]) -> None:
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
     from quorate.node.validation.rendezvous import connect

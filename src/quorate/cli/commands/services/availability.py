@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, not_empty, reads
+from quorate.cli.session import Session, read_command, reject_empty
 
 
 @click.command()
 @click.option(
-    "--month", default="", callback=not_empty, metavar="YEAR-MONTH", help="Show this month. Default: the current month."
+    "--month",
+    default="",
+    callback=reject_empty,
+    metavar="YEAR-MONTH",
+    help="Show this month. Default: the current month.",
 )
-@reads
+@read_command
 def availability(session: Session, month: str) -> None:
     r"""Show each group's uptime in a month.
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, changes, chosen_flag, refuse_options, required
+from quorate.cli.session import Session, change_command, chosen_flag, refuse_options, require_argument
 from quorate.cli.terminal import print_page
 
 
@@ -14,7 +14,7 @@ from quorate.cli.terminal import print_page
 @click.option("--add", is_flag=True, help="Replicate the file or directory PATH with the resource.")
 @click.option("--remove", is_flag=True, help="Stop replicating PATH, and delete its saved copy. The node keeps PATH.")
 @click.option("--secret", is_flag=True, help="With --add: encrypt the saved files. Only the nodes can decrypt them.")
-@changes
+@change_command
 def checkpoints(session: Session, resource: str, path: str | None, add: bool, remove: bool, secret: bool) -> None:
     r"""List, add or remove the replicated files of a resource.
 
@@ -32,13 +32,15 @@ def checkpoints(session: Session, resource: str, path: str | None, add: bool, re
     from quorate.schema.resources import CheckpointList, NewCheckpoint
 
     if chosen_flag(add=add, remove=remove) == "add":
-        body = NewCheckpoint(path=required(path, "PATH"), secret=secret)
+        body = NewCheckpoint(path=require_argument(path, "PATH"), secret=secret)
         session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
     refuse_options("without --add", "secret")
     if remove:
-        changed = session.change("DELETE", "resources", resource, "checkpoints", query={"path": required(path, "PATH")})
+        changed = session.change(
+            "DELETE", "resources", resource, "checkpoints", query={"path": require_argument(path, "PATH")}
+        )
         session.finish(changed, "checkpoint removed")
-    session.only_reads("without --add or --remove", "path")
+    session.mark_read_only("without --add or --remove", "path")
     found = session.fetch(CheckpointList, "resources", resource, "checkpoints")
     if session.as_json:
         return session.print_json(found)

@@ -7,9 +7,17 @@ from typing import TYPE_CHECKING, NoReturn
 
 import click
 
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.session import Session, changes, chosen_flag, print_problem, reads, refuse_options, required
-from quorate.cli.terminal import say, write_file_text
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.session import (
+    Session,
+    change_command,
+    chosen_flag,
+    print_problem,
+    read_command,
+    refuse_options,
+    require_argument,
+)
+from quorate.cli.terminal import echo, echo_file_content
 from quorate.output.page import Page, Section, Table
 
 if TYPE_CHECKING:
@@ -20,7 +28,7 @@ if TYPE_CHECKING:
 @click.argument("name", metavar="RESOURCE")
 @click.argument("provider", metavar="PROVIDER")
 @click.option("--remove", is_flag=True, help="Remove this dependency instead.")
-@changes
+@change_command
 def depends_on(session: Session, name: str, provider: str, remove: bool) -> None:
     r"""Add or remove one dependency of a resource.
 
@@ -46,7 +54,7 @@ def depends_on(session: Session, name: str, provider: str, remove: bool) -> None
 @click.option("--dot", is_flag=True, help="Print a Graphviz graph (DOT) of all connected resources.")
 @click.option("--impact", is_flag=True, help="Show what goes offline with the resource, and what stays online.")
 @click.option("--check", is_flag=True, help="Check if RESOURCE could depend on PROVIDER. If not, the exit status is 2.")
-@reads
+@read_command
 def dependencies(
     session: Session, name: str, provider: str | None, group: bool, dot: bool, impact: bool, check: bool
 ) -> None:
@@ -65,7 +73,7 @@ def dependencies(
 
     chosen_flag(check=check, impact=impact, group=group, dot=dot and not group)
     if check:
-        _check(session, name, required(provider, "PROVIDER"))
+        _check(session, name, require_argument(provider, "PROVIDER"))
     refuse_options("without --check", "provider")
     if impact:
         effects = session.fetch(ImpactView, "resources", name, "impact")
@@ -75,7 +83,7 @@ def dependencies(
         if dot:
             _print_graph(whole)
         else:
-            session.show(whole, report_page)
+            session.show(whole, group_dependencies_page)
     else:
         found = session.fetch(DependencyView, "resources", name, "dependencies")
         if dot:
@@ -91,17 +99,17 @@ def _check(session: Session, name: str, provider: str) -> NoReturn:
     if session.as_json:
         session.print_json(found)
     else:
-        say(f"resource {found.resource} {'can' if found.possible else 'cannot'} depend on {found.on}")
+        echo(f"resource {found.resource} {'can' if found.possible else 'cannot'} depend on {found.on}")
         for problem in found.problems:
             print_problem(problem)
-    sys.exit(Exit.OK if found.possible else Exit.REFUSED)
+    sys.exit(ExitStatus.OK if found.possible else ExitStatus.REFUSED)
 
 
 def _print_graph(found: GroupDependencies, about: str = "") -> None:
     from quorate.output.dependency_graph import dependency_graph
 
     refuse_options("with --dot", "as_json")
-    write_file_text(dependency_graph(found, about))
+    echo_file_content(dependency_graph(found, about))
 
 
 def dependency_page(found: DependencyView) -> Page:
@@ -116,7 +124,7 @@ def dependency_page(found: DependencyView) -> Page:
     return Page((Section(facts=facts),))
 
 
-def report_page(found: GroupDependencies) -> Page:
+def group_dependencies_page(found: GroupDependencies) -> Page:
     """Format the dependencies of a group's resources as a table."""
     rows = tuple(
         (one.resource, one.expression or "-", ", ".join(one.provides_for) or "-", ", ".join(one.starts_after) or "-")

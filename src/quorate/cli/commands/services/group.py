@@ -5,12 +5,20 @@ from __future__ import annotations
 import click
 
 from quorate.cli.commands.maintenance import of_group
-from quorate.cli.noun import Noun
+from quorate.cli.noun import PropertyCommandGroup
 from quorate.cli.property_values import change_properties, parse_properties
-from quorate.cli.session import Session, changes, ignore_locked, not_empty, reads, refuse_options, split_names
+from quorate.cli.session import (
+    Session,
+    change_command,
+    ignore_locked_option,
+    read_command,
+    refuse_options,
+    reject_empty,
+    split_names,
+)
 
 
-@click.group(cls=Noun, places={"availability": "services.availability:availability"})
+@click.group(cls=PropertyCommandGroup, places={"availability": "services.availability:availability"})
 def group() -> None:
     """Create, start, stop and move groups of resources.
 
@@ -23,7 +31,7 @@ def group() -> None:
 @click.option(
     "--preferred",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NODE,NODE",
     help="Run the group on one of these nodes if possible, the best node first. Default: no node is preferred.",
 )
@@ -44,10 +52,10 @@ def group() -> None:
     "--instances",
     "copies",
     metavar="NUMBER|all",
-    callback=not_empty,
+    callback=reject_empty,
     help="Clone the group: run this many instances, or one on every node. Default: 1.",
 )
-@changes
+@change_command
 def create(
     session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...], copies: str | None
 ) -> None:
@@ -76,7 +84,7 @@ def create(
 @group.command("set")
 @click.argument("name", metavar="GROUP")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
-@changes
+@change_command
 def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set properties of a group.
 
@@ -96,7 +104,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
 @click.option(
     "--to",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NODE",
     help="Start the group on this node, or move it there if it runs elsewhere. The command is refused if the node "
     "cannot run the group.",
@@ -107,8 +115,8 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
     help="Start a replicated group without its missing replicas. Changes that only these replicas have are lost. "
     "This applies only once.",
 )
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ignore_locked: bool) -> None:
     r"""Start a group, and keep it online.
 
@@ -131,9 +139,9 @@ def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ig
 
 @group.command()
 @click.argument("name", metavar="GROUP")
-@ignore_locked
+@ignore_locked_option
 @click.option("--force", is_flag=True, help="Stop all instances of a cloned group, even if other groups need them.")
-@changes
+@change_command
 def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
     r"""Stop a group, and keep it offline.
 
@@ -152,8 +160,8 @@ def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
 
 @group.command()
 @click.argument("name", metavar="GROUP")
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def restart(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Restart a group on its node.
 
@@ -173,7 +181,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 @click.option(
     "--to",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NODE",
     help="Move the group to this node. By default, the cluster chooses the best other node.",
 )
@@ -189,8 +197,8 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
     help="If the group cannot move now, move it as soon as possible. Without --queue, the command is then refused.",
 )
 @click.option("--cancel", is_flag=True, help="Cancel the group's move. If it has begun, the group moves back.")
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def move(
     session: Session, name: str, to: str, return_on_error: bool, queue: bool, cancel: bool, ignore_locked: bool
 ) -> None:
@@ -221,7 +229,7 @@ def move(
 @group.command("depends-on")
 @click.argument("name", metavar="GROUP")
 @click.argument("expression", default="", metavar="[EXPRESSION]")
-@changes
+@change_command
 def depends_on(session: Session, name: str, expression: str) -> None:
     r"""Set which groups must be online before a group starts.
 
@@ -250,8 +258,8 @@ group.add_command(of_group)
 @click.option("--force", is_flag=True, help="Delete the group's resources, too. The group must still be offline.")
 @click.option("--stop", "stops", is_flag=True, help="Stop the group, then delete it with its resources. Needs --yes.")
 @click.option("--yes", is_flag=True, help="Confirm --stop.")
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ignore_locked: bool) -> None:
     r"""Delete a group.
 
@@ -276,7 +284,7 @@ def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ign
 
 @group.command("list")
 @click.argument("text", default="", metavar="[TEXT]")
-@reads
+@read_command
 def list_groups(session: Session, text: str) -> None:
     r"""List all groups with their states and nodes.
 
@@ -295,7 +303,7 @@ def list_groups(session: Session, text: str) -> None:
 @group.command()
 @click.argument("name", metavar="GROUP")
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
-@reads
+@read_command
 def show(session: Session, name: str, with_defaults: bool) -> None:
     r"""Show one group with its resources.
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.noun import Noun
+from quorate.cli.noun import PropertyCommandGroup
 from quorate.cli.session import (
     Session,
-    changes,
-    ignore_locked,
-    reads,
+    change_command,
+    ignore_locked_option,
+    read_command,
 )
 
-PLACES = {
+LAZY_SUBCOMMANDS = {
     "create": "services.resource_definition:create",
     "set": "services.resource_definition:set_properties",
     "copy": "services.resource_definition:copy",
@@ -25,7 +25,7 @@ PLACES = {
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
-@click.group(cls=Noun, places=PLACES)
+@click.group(cls=PropertyCommandGroup, places=LAZY_SUBCOMMANDS)
 def resource() -> None:
     """Create, start, stop and change resources.
 
@@ -35,8 +35,8 @@ def resource() -> None:
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def start(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Start a resource, and keep it online.
 
@@ -55,8 +55,8 @@ def start(session: Session, name: str, ignore_locked: bool) -> None:
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def stop(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Stop a resource, and keep it offline.
 
@@ -73,8 +73,8 @@ def stop(session: Session, name: str, ignore_locked: bool) -> None:
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def restart(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Restart a resource on its node.
 
@@ -91,7 +91,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
-@changes
+@change_command
 def fail(session: Session, name: str) -> None:
     r"""Treat a resource as failed, to test a failover.
 
@@ -112,7 +112,7 @@ def fail(session: Session, name: str) -> None:
     is_flag=True,
     help="Delete the resource even if other resources depend on it. These resources lose this dependency.",
 )
-@changes
+@change_command
 def delete(session: Session, name: str, force: bool) -> None:
     r"""Delete a resource that is offline.
 
@@ -129,7 +129,7 @@ def delete(session: Session, name: str, force: bool) -> None:
 @resource.command("move-to-group")
 @click.argument("name", metavar="RESOURCE")
 @click.argument("group", metavar="GROUP")
-@changes
+@change_command
 def move_to_group(session: Session, name: str, group: str) -> None:
     r"""Move a resource to another group.
 
@@ -148,7 +148,7 @@ def move_to_group(session: Session, name: str, group: str) -> None:
 
 @resource.command("list")
 @click.argument("text", default="", metavar="[TEXT]")
-@reads
+@read_command
 def list_resources(session: Session, text: str) -> None:
     r"""List all resources with their states and nodes.
 
@@ -167,7 +167,7 @@ def list_resources(session: Session, text: str) -> None:
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
-@reads
+@read_command
 def show(session: Session, name: str, with_defaults: bool) -> None:
     r"""Show one resource with its properties.
 

@@ -10,18 +10,23 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.lease_question import with_chosen_lease
-from quorate.cli.node_checks import node_warnings, with_findings
+from quorate.cli.lease_question import prompt_for_lease
+from quorate.cli.node_checks import run_preflight, with_preflight_warnings
 from quorate.cli.noun import PropertyCommand
 from quorate.cli.property_values import parse_properties
-from quorate.cli.resource_settings import common_options, finder_of, finder_of_type, resource_properties
+from quorate.cli.resource_settings import (
+    common_property_options,
+    parse_resource_properties,
+    property_lookup_for_resource,
+    property_lookup_for_type,
+)
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import (
     Session,
-    changes,
-    ignore_agent,
-    not_empty,
+    change_command,
+    ignore_agent_option,
     parse_pairs,
+    reject_empty,
     split_names,
 )
 from quorate.model.resources.replicated_disks import REPLICATED_DISK
@@ -58,7 +63,7 @@ if TYPE_CHECKING:
     "--possible-owner",
     "owners",
     multiple=True,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NODE",
     help="Let the resource run only on this node. Repeat the option for more nodes. Default: all nodes.",
 )
@@ -66,14 +71,14 @@ if TYPE_CHECKING:
     "--starts-after",
     "after",
     multiple=True,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="OTHER",
     help="If resource OTHER starts, too, start OTHER first. Unlike with --depends-on, OTHER need not be online. "
     "Repeat the option for more resources.",
 )
-@ignore_agent
-@common_options
-@changes
+@ignore_agent_option
+@common_property_options
+@change_command
 def create(
     session: Session,
     /,
@@ -100,7 +105,9 @@ def create(
     from quorate.schema.can_run import preflight_request
     from quorate.schema.resources import NewResource
 
-    private, shared = resource_properties(properties, secrets, common, finder_of_type(session, type_name))
+    private, shared = parse_resource_properties(
+        properties, secrets, common, property_lookup_for_type(session, type_name)
+    )
     request = NewResource(
         name=name,
         group=group,
@@ -112,9 +119,9 @@ def create(
         possible_owners=tuple(entry for owner in owners for entry in split_names(owner)),
         starts_after=tuple(entry for names in after for entry in split_names(names)),
     )
-    found = node_warnings(session, preflight_request(request))
+    found = run_preflight(session, preflight_request(request))
     changed = session.change("POST", "resources", body=request, ignore_agent=ignore_agent)
-    session.finish(with_findings(with_chosen_lease(session, changed), found), "created")
+    session.finish(with_preflight_warnings(prompt_for_lease(session, changed), found), "created")
 
 
 @click.command("set", cls=PropertyCommand)
@@ -138,7 +145,7 @@ def create(
     "--possible-owner",
     "owners",
     multiple=True,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="NODE",
     help="Let the resource run only on this node, instead of the current nodes. Repeat the option for more nodes. "
     "`any`: all nodes.",
@@ -147,14 +154,14 @@ def create(
     "--starts-after",
     "after",
     multiple=True,
-    callback=not_empty,
+    callback=reject_empty,
     metavar="OTHER",
     help="If resource OTHER starts, too, start OTHER first. Replaces the current start order; `nothing`: no order. "
     "Repeat the option for more resources.",
 )
-@ignore_agent
-@common_options
-@changes
+@ignore_agent_option
+@common_property_options
+@change_command
 def set_properties(
     session: Session,
     /,
@@ -185,8 +192,8 @@ def set_properties(
     named = tuple(entry for owner in owners for entry in split_names(owner))
     order = tuple(entry for names in after for entry in split_names(names))
     current = session.fetch(ResourceView, "resources", name)
-    find = finder_of_type(session, current.type)
-    private, shared = resource_properties(properties, secrets, common, find)
+    find = property_lookup_for_type(session, current.type)
+    private, shared = parse_resource_properties(properties, secrets, common, find)
     request = ResourceChange(
         properties=private,
         secrets=tuple(parse_pairs("--secret-file", secrets)),
@@ -207,11 +214,11 @@ def set_properties(
         # can become unsafe through another value, such as `user`.
         found = tuple(
             one
-            for one in node_warnings(session, question)
+            for one in run_preflight(session, question)
             if one.where in places or not one.where or one.code == "path_unsafe_on_nodes"
         )
     changed = session.change("PATCH", "resources", name, body=request, ignore_agent=ignore_agent)
-    session.finish(with_findings(changed, found), "changed")
+    session.finish(with_preflight_warnings(changed, found), "changed")
 
 
 @click.command(cls=PropertyCommand)
@@ -220,7 +227,7 @@ def set_properties(
 @click.option(
     "--group",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     metavar="GROUP",
     help="Put the copy into this group. The resources that the original depends on are then copied, too. Default: the "
     "group of the original.",
@@ -246,7 +253,7 @@ def set_properties(
     metavar="NAME=VALUE",
     help="Set a property of the copy to another value than in the original. Repeat the option for more properties.",
 )
-@changes
+@change_command
 def copy(
     session: Session,
     name: str,
@@ -272,7 +279,9 @@ def copy(
         group=group,
         with_dependencies=with_dependencies,
         names=parse_pairs("--call", names, "OLD=NEW"),
-        properties=parse_properties("--set", properties, finder_of(session, name)) if properties else {},
+        properties=parse_properties("--set", properties, property_lookup_for_resource(session, name))
+        if properties
+        else {},
     )
     session.finish(
         session.change("POST", "resources", name, "copy", body=request), f"created as a copy of {name}; it is offline"

@@ -7,21 +7,21 @@ import sys
 
 import click
 
-from quorate.cli.exit_statuses import Exit
-from quorate.cli.noun import Noun
-from quorate.cli.property_values import parse_properties, secret_properties
+from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.cli.secret_files import secret_file_option
-from quorate.cli.session import Session, changes, local, not_empty, reads
+from quorate.cli.session import Session, change_command, local_command, read_command, reject_empty
 
 
-@click.group("type", cls=Noun)
+@click.group("type", cls=PropertyCommandGroup)
 def resource_type() -> None:
     """List resource types, and check and register your own."""
 
 
 @resource_type.command("list")
 @click.argument("text", default="", metavar="[TEXT]")
-@reads
+@read_command
 def list_types(session: Session, text: str) -> None:
     r"""List the resource types of the responding node.
 
@@ -38,7 +38,7 @@ def list_types(session: Session, text: str) -> None:
 
 @resource_type.command("show")
 @click.argument("name", metavar="TYPE")
-@reads
+@read_command
 def show_type(session: Session, name: str) -> None:
     r"""Show the properties of a resource type, with their defaults.
 
@@ -55,7 +55,7 @@ def show_type(session: Session, name: str) -> None:
 
 @resource_type.command("register")
 @click.argument("file")
-@changes
+@change_command
 def register_type(session: Session, file: str) -> None:
     r"""Register or replace your own resource type.
 
@@ -92,7 +92,7 @@ def register_type(session: Session, file: str) -> None:
 
 @resource_type.command("unregister")
 @click.argument("name", metavar="TYPE")
-@changes
+@change_command
 def unregister_type(session: Session, name: str) -> None:
     r"""Remove a registered resource type from all nodes.
 
@@ -125,19 +125,19 @@ def unregister_type(session: Session, name: str) -> None:
     "--write",
     metavar="COMMAND",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     help="For a replicated type: shell command that writes one number.",
 )
 @click.option(
     "--read",
     metavar="COMMAND",
     default="",
-    callback=not_empty,
+    callback=reject_empty,
     help="For a replicated type: shell command that prints all numbers.",
 )
 @click.option("--rounds", type=click.IntRange(1), default=9, show_default=True, help="Number of failures to inject.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Random seed that chooses the failing nodes.")
-@local
+@local_command
 def check_type(
     session: Session,
     name: str,
@@ -171,7 +171,7 @@ def check_type(
     import asyncio
     from pathlib import Path
 
-    from quorate.cli.terminal import say
+    from quorate.cli.terminal import echo
     from quorate.model.problems import Refused, error, quoted
     from quorate.model.resources.resource_type import complete_properties
     from quorate.resources import UnknownType, built_in_name, find_type
@@ -192,7 +192,7 @@ def check_type(
             raise Refused([error("type_file_unusable", file=quoted(name), reason=str(problem))]) from problem
         raise Refused([error("type_unusable", type=quoted(name), reason=str(problem))]) from problem
     find, manifest = kind.manifest.find, kind.manifest
-    given = parse_properties("--set", properties, find) | secret_properties(secrets, find)
+    given = parse_properties("--set", properties, find) | read_secret_properties(secrets, find)
     if manifest.is_replicated and not (in_lab and write and read):
         raise Refused([error("type_check_needs_clients", type=manifest.name)])
     if in_lab:
@@ -204,7 +204,7 @@ def check_type(
         own_file = None if built_in_name(name) else file
 
         def report(text: str) -> None:
-            say(f"{text} ...", err=True)
+            echo(f"{text} ...", err=True)
 
         if manifest.is_replicated:
             complete_properties(manifest, given)  # reject invalid properties before the machines start
@@ -220,4 +220,4 @@ def check_type(
         in_memory = asyncio.run(run_checks(kind, given))
         checks = tuple(TypeCheck(rule=one.rule, fault=one.fault) for one in in_memory)
     session.show(TypeCheckResult(type=manifest.name, checks=checks))
-    sys.exit(Exit.FAILED if any(one.fault and not one.advice for one in checks) else Exit.OK)
+    sys.exit(ExitStatus.FAILED if any(one.fault and not one.advice for one in checks) else ExitStatus.OK)

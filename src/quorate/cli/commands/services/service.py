@@ -9,21 +9,21 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.lease_question import with_chosen_lease
-from quorate.cli.other_machines import say_step
-from quorate.cli.questions import ask
+from quorate.cli.lease_question import prompt_for_lease
+from quorate.cli.other_machines import echo_step
+from quorate.cli.questions import prompt
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import (
     Session,
-    changes,
-    ignore_agent,
-    ignore_locked,
-    not_empty,
+    change_command,
+    ignore_agent_option,
+    ignore_locked_option,
     parse_pairs,
     print_problem,
+    reject_empty,
     split_names,
 )
-from quorate.cli.terminal import say
+from quorate.cli.terminal import echo
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
@@ -31,58 +31,70 @@ if TYPE_CHECKING:
     from quorate.schema.objects import GroupView, ResourceView
     from quorate.schema.resources import NewResource
 
-KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
+TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 """The options that choose a service template. Without one, the group has only a disk, an address, or both."""
-OF_REPLICATED_DISK: Final = re.compile(r"(minor|take_over_from|copy_rate_mib|disk_timeout_ms|device@[^=]+)=")
+REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
+    r"(minor|take_over_from|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
+)
 """Matches the properties that belong to the replicated disk, not to the server."""
-DATA_PROPERTIES: Final = ("data_folder", "wal_folder", "device", "volume_group", "folder", "volumes", "definition")
+DATA_LOCATION_PROPERTIES: Final = (
+    "data_folder",
+    "wal_folder",
+    "device",
+    "volume_group",
+    "folder",
+    "volumes",
+    "definition",
+)
 """The properties of built-in types that say where a service keeps its data."""
-FIRST_START_S: Final = 120.0
+FIRST_START_TIMEOUT_S: Final = 120.0
 """The default timeout of `quorate add`. The first start may create a database or pull an image."""
 
 
 @click.command()
 @click.argument("name", metavar="NAME")
 @click.argument("properties", nargs=-1, metavar="[PROPERTY=VALUE]...")
-@click.option("--unit", metavar="UNIT", callback=not_empty, help="Run this systemd unit, such as nginx.")
-@click.option("--program", metavar="COMMAND", callback=not_empty, help="Run this command. Needs user=USER.")
-@click.option("--agent", metavar="AGENT", callback=not_empty, help="Run this OCF agent, such as heartbeat:nginx.")
-@click.option("--container", metavar="IMAGE", callback=not_empty, help="Run this image with Podman.")
-@click.option("--vm", metavar="FILE", callback=not_empty, help="Run the virtual machine in this XML file.")
-@click.option("--share", metavar="DIR", callback=not_empty, help="Export this over NFS. Needs clients=NET.")
-@click.option("--smb", metavar="DIR", callback=not_empty, help="Share this over SMB. Needs users.")
+@click.option("--unit", metavar="UNIT", callback=reject_empty, help="Run this systemd unit, such as nginx.")
+@click.option("--program", metavar="COMMAND", callback=reject_empty, help="Run this command. Needs user=USER.")
+@click.option("--agent", metavar="AGENT", callback=reject_empty, help="Run this OCF agent, such as heartbeat:nginx.")
+@click.option("--container", metavar="IMAGE", callback=reject_empty, help="Run this image with Podman.")
+@click.option("--vm", metavar="FILE", callback=reject_empty, help="Run the virtual machine in this XML file.")
+@click.option("--share", metavar="DIR", callback=reject_empty, help="Export this over NFS. Needs clients=NET.")
+@click.option("--smb", metavar="DIR", callback=reject_empty, help="Share this over SMB. Needs users.")
 @click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
 @click.option("--redis", is_flag=True, help="Create Redis with replicas. Needs password.")
-@click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="The virtual IP for clients.")
+@click.option("--address", metavar="ADDRESS/PREFIX", callback=reject_empty, help="The virtual IP for clients.")
 @click.option("--mode", type=click.Choice(["arp", "routed"]), help="How the virtual IP is announced. BGP: routed.")
-@click.option("--probe-port", metavar="PORT", callback=not_empty, help="Port for a load balancer's health probes.")
+@click.option("--probe-port", metavar="PORT", callback=reject_empty, help="Port for a load balancer's health probes.")
 @click.option(
     "--cloud",
     type=click.Choice(["aws-route", "aws-private", "hetzner", "command"]),
     metavar="PROVIDER",
     help="aws-route, aws-private, hetzner or command.",
 )
-@click.option("--route-tables", metavar="ID,ID", callback=not_empty, help="The tables for --cloud aws-route.")
-@click.option("--cloud-command", metavar="COMMAND", callback=not_empty, help="The program for --cloud command.")
+@click.option("--route-tables", metavar="ID,ID", callback=reject_empty, help="The tables for --cloud aws-route.")
+@click.option("--cloud-command", metavar="COMMAND", callback=reject_empty, help="The program for --cloud command.")
 @click.option(
-    "--health-check", metavar="CHECK", callback=not_empty, help="Probe, such as http://ADDRESS/ or tcp://ADDRESS:80."
+    "--health-check", metavar="CHECK", callback=reject_empty, help="Probe, such as http://ADDRESS/ or tcp://ADDRESS:80."
 )
 @click.option(
     "--instances",
     metavar="NUMBER|all",
-    callback=not_empty,
+    callback=reject_empty,
     help="Run this many instances, each on its own node.",
 )
-@click.option("--disk", metavar="DEVICE", callback=not_empty, help="Mount this disk first.")
+@click.option("--disk", metavar="DEVICE", callback=reject_empty, help="Mount this disk first.")
 @click.option("--replicated", is_flag=True, help="Format --disk, and mirror it on two nodes.")
-@click.option("--mount-point", metavar="DIR", callback=not_empty, help="Mount the disk here.")
-@click.option("--file-system", metavar="KIND", callback=not_empty, help="File system of the disk. Default: ext4.")
-@click.option("--preferred", default="", metavar="NODE,NODE", callback=not_empty, help="Prefer these nodes.")
-@click.option("--possible-owner", default="", metavar="NODE,NODE", callback=not_empty, help="Run only on these nodes.")
+@click.option("--mount-point", metavar="DIR", callback=reject_empty, help="Mount the disk here.")
+@click.option("--file-system", metavar="KIND", callback=reject_empty, help="File system of the disk. Default: ext4.")
+@click.option("--preferred", default="", metavar="NODE,NODE", callback=reject_empty, help="Prefer these nodes.")
+@click.option(
+    "--possible-owner", default="", metavar="NODE,NODE", callback=reject_empty, help="Run only on these nodes."
+)
 @click.option("--no-start", is_flag=True, help="Leave the new group offline.")
 @secret_file_option
-@ignore_agent
-@changes
+@ignore_agent_option
+@change_command
 def add(
     session: Session,
     /,
@@ -105,60 +117,73 @@ def add(
       quorate add web --unit nginx --address 192.0.2.10/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
-    from quorate.cli.node_checks import node_warnings, with_findings
+    from quorate.cli.node_checks import run_preflight, with_preflight_warnings
     from quorate.model.base import replace
     from quorate.model.problems import Refused
     from quorate.output.service_templates import NODE_PREFIX, REPLICATED, address_group, changes_of
     from quorate.schema.can_run import preflight_request
     from quorate.schema.changes import SeveralChanges
 
-    template, answers = _answers({f"--{key.replace('_', '-')}": value for key, value in options.items() if value})
+    template, answers = _select_template(
+        {f"--{key.replace('_', '-')}": value for key, value in options.items() if value}
+    )
     answers |= {"template": template.key, "name": name, "start": "no" if no_start else "yes"}
     answers |= {NODE_PREFIX + node: "first" for node in split_names(preferred)}
     owners = split_names(possible_owner)
-    of_disk = tuple(word for word in properties if answers.get("replicated") and OF_REPLICATED_DISK.match(word))
+    of_disk = tuple(
+        word for word in properties if answers.get("replicated") and REPLICATED_DISK_PROPERTY_PATTERN.match(word)
+    )
     answers |= {"minor": parse_pairs("PROPERTY", of_disk).get("minor", "")}
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
     resources = _with_properties(session, resources, tuple(word for word in properties if word not in of_disk), secrets)
-    resources = tuple(_replicated(session, one, of_disk) if one.name == REPLICATED else one for one in resources)
+    resources = tuple(
+        _configure_replicated_disk(session, one, of_disk) if one.name == REPLICATED else one for one in resources
+    )
     found = tuple(
-        one for new in resources for one in node_warnings(session, preflight_request(new), needs_address=True)
+        one for new in resources for one in run_preflight(session, preflight_request(new), needs_address=True)
     )
     request = SeveralChanges(changes=changes_of(answers, resources), title=name)
     try:
         if not (no_start or session.preview):
             if not session.as_json:  # a refusal must come before the announcement
                 session.change("POST", "changes", body=request, ignore_agent=ignore_agent, preview=True)
-                say_step(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
+                echo_step(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
             source = click.get_current_context().get_parameter_source("timeout_s")
-            session.wait_s = FIRST_START_S if source is click.core.ParameterSource.DEFAULT else session.timeout_s
+            session.wait_s = (
+                FIRST_START_TIMEOUT_S if source is click.core.ParameterSource.DEFAULT else session.timeout_s
+            )
         changed = session.change("POST", "changes", body=request, ignore_agent=ignore_agent)
     except Refused as refused:
-        raise Refused([_placed(one, resources) for one in refused.problems]) from None
-    changed = with_findings(with_chosen_lease(session, changed), found)
+        raise Refused([_with_resource_location(one, resources) for one in refused.problems]) from None
+    changed = with_preflight_warnings(prompt_for_lease(session, changed), found)
     failed = f"created, but it does not start. Correct it, or remove it with: quorate remove {quote(name)}"
     if session.preview and not session.as_json:
         for disk in (one.properties for one in resources if one.name == REPLICATED):
             if not disk.get("take_over_from"):
-                say(f"The first start would format {disk['device']}, and copy it to the other node.")
+                echo(f"The first start would format {disk['device']}, and copy it to the other node.")
     if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
         session.finish(changed, "created", failed=failed)
     for problem in changed.warnings:
         print_problem(problem)
     front = address_group(answers) if answers.get("address") else name
-    _say_next(session, name, front, answers.get("address", ""), is_started=not no_start)
+    _print_next_steps(session, name, front, answers.get("address", ""), is_started=not no_start)
 
 
-def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]:
+def _select_template(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]:
     """Return the service template that the options select, and their values by field. Raise Refused."""
     from quorate.model.problems import Refused, error
     from quorate.output.service_templates import TEMPLATES
 
-    chosen = [kind for kind in KINDS if f"--{kind}" in given]
+    chosen = [kind for kind in TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:
         raise Refused(
-            [error("service_kind_unclear", options=", ".join(f"--{kind}" for kind in (*KINDS, "disk", "address")))]
+            [
+                error(
+                    "service_kind_unclear",
+                    options=", ".join(f"--{kind}" for kind in (*TEMPLATE_OPTIONS, "disk", "address")),
+                )
+            ]
         )
     (template,) = (one for one in TEMPLATES if one.key == chosen[0])
     asked = {one.option: one.name for other in (*TEMPLATES, template) for one in other.questions}
@@ -181,19 +206,19 @@ def _with_properties(
     session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
 ) -> tuple[NewResource, ...]:
     """Apply the properties to the server resource or, without one, to the disk."""
-    from quorate.cli.property_values import secret_properties
-    from quorate.cli.resource_settings import finder_of_type, resource_properties
+    from quorate.cli.property_values import read_secret_properties
+    from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
     from quorate.model.base import replace
     from quorate.output.service_templates import CLOUD, SERVER
 
     token = tuple(word for word in secrets if word.startswith("token="))
     if token and (cloud := next((one for one in resources if one.name == CLOUD), None)):
-        with_token = replace(cloud, properties=cloud.properties | secret_properties(token, lambda _: None))
+        with_token = replace(cloud, properties=cloud.properties | read_secret_properties(token, lambda _: None))
         resources = tuple(with_token if one is cloud else one for one in resources)
         secrets = tuple(word for word in secrets if word not in token)
     main = next((one for one in resources if one.name == SERVER), None)
     main = main or next((one for one in resources if one.name == "disk"), resources[0])
-    private, common = resource_properties(properties, secrets, {}, finder_of_type(session, main.type))
+    private, common = parse_resource_properties(properties, secrets, {}, property_lookup_for_type(session, main.type))
     changed = replace(
         main,
         properties=main.properties | private,
@@ -203,18 +228,18 @@ def _with_properties(
     return tuple(changed if one is main else one for one in resources)
 
 
-def _replicated(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
+def _configure_replicated_disk(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
     """Apply the properties to the replicated disk. Its nodes default to all, which suits a two-node cluster."""
-    from quorate.cli.resource_settings import finder_of_type, resource_properties
+    from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
     from quorate.model.base import replace
     from quorate.schema.objects import ClusterStatus
 
-    private, _ = resource_properties(properties, (), {}, finder_of_type(session, disk.type))
+    private, _ = parse_resource_properties(properties, (), {}, property_lookup_for_type(session, disk.type))
     owners = disk.possible_owners or tuple(node.name for node in session.fetch(ClusterStatus, "cluster").nodes)
     return replace(disk, properties=disk.properties | private, possible_owners=owners)
 
 
-def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
+def _with_resource_location(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
     """Make a problem's location name the resource instead of its index in the batch."""
     from quorate.model.base import replace
 
@@ -222,7 +247,7 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
     return replace(problem, where=re.sub(r"^changes\.(\d+)", lambda found: names.get(found[1], "group"), problem.where))
 
 
-def _say_next(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
+def _print_next_steps(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
     from quorate.model.resources.replicated_disks import REPLICATED_DISK
     from quorate.output.instances import location_text
     from quorate.schema.objects import ClusterStatus, GroupView
@@ -231,23 +256,23 @@ def _say_next(session: Session, name: str, front: str, address: str, *, is_start
     owner = group.owner or session.fetch(GroupView, "groups", front).owner
     place = f"{name} runs on {location_text(group)}" + (f", at {address.partition('/')[0]}" if address else "")
     place += f", which is on {owner} (group {front})" if front != name else ""
-    say(place if is_started else f"{name} is created, and offline")
+    echo(place if is_started else f"{name} is created, and offline")
     for database in (one for one in group.resources if one.type == "postgresql"):
-        say(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
-        say(f"  {_login_command(database)}")
+        echo(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
+        echo(f"  {_psql_login_command(database)}")
     if is_started and any(one.type == REPLICATED_DISK for one in group.resources):
-        say(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
+        echo(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
     for problem in session.fetch(ClusterStatus, "cluster").problems:
         if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
             print_problem(problem)
     if not is_started:
         starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
-        return say(f"next: {'; '.join(starts)}")
+        return echo(f"next: {'; '.join(starts)}")
     drill = f"quorate drill kill {owner or 'NODE'} --wait"
-    return say(f"next: when quorate status shows no problems, test a failover: {drill}")
+    return echo(f"next: when quorate status shows no problems, test a failover: {drill}")
 
 
-def _login_command(database: ResourceView) -> str:
+def _psql_login_command(database: ResourceView) -> str:
     from quorate.model.resources.resource_type import complete_properties
     from quorate.resources.postgresql.config.manifest import MANIFEST
 
@@ -258,8 +283,8 @@ def _login_command(database: ResourceView) -> str:
 @click.command()
 @click.argument("name", metavar="GROUP")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@ignore_locked
-@changes
+@ignore_locked_option
+@change_command
 def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
     r"""Remove a service, and show which data stay.
 
@@ -284,18 +309,18 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
         for one in session.fetch(GroupList, "groups", query={"text": f"{group.name}-address"}).groups
         if one.name == f"{group.name}-address" and one.properties.get("needs_copy_of") == [group.name]
     ]
-    places = [place for one in (group, *fronts) for place in _data_places(session, one)]
+    places = [place for one in (group, *fronts) for place in _data_locations(session, one)]
     kept = (warning("data_kept", group=group.name, places="; ".join(places)),) if places else ()
     if not (yes or session.preview):
         removed = " and ".join(one.name for one in (group, *fronts))
-        if ask(f"To stop and delete {removed}, type {group.name}", "--yes") != group.name:
+        if prompt(f"To stop and delete {removed}, type {group.name}", "--yes") != group.name:
             raise Refused([error("group_deletion_not_confirmed", group=group.name)])
     session.wait_s = session.timeout_s
     for front in fronts:
         changed = session.change("POST", "groups", front.name, "destroy", ignore_locked=ignore_locked)
         if changed.outcome not in {"done", "preview"}:
             session.finish(changed, "removed")
-        say_step(f"{front.name}: {'would be removed' if session.preview else 'removed'}")
+        echo_step(f"{front.name}: {'would be removed' if session.preview else 'removed'}")
     # In a dry run, the address group still exists, so the cluster would refuse to delete the group that it needs.
     is_blocked = session.preview and bool(fronts)
     verb = "stop" if is_blocked else "destroy"
@@ -304,11 +329,11 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
     session.finish(replace(changed, warnings=(*changed.warnings, *kept)), done)
 
 
-def _data_places(session: Session, group: GroupView) -> Iterator[str]:
+def _data_locations(session: Session, group: GroupView) -> Iterator[str]:
     from quorate.output.property_value import value_text
     from quorate.schema.objects import ResourceView
 
     for resource in group.resources:
         for one in session.fetch(ResourceView, "resources", resource.id, query={"all": "true"}).settings:
-            if one.value and one.name.partition("@")[0] in DATA_PROPERTIES:
+            if one.value and one.name.partition("@")[0] in DATA_LOCATION_PROPERTIES:
                 yield f"{value_text(one.value)} ({one.name} of {resource.name})"
