@@ -21,9 +21,9 @@ from quorate.adapters import pki
 from quorate.adapters.contexts import ClientContext, contexts_directory, load_contexts, save_context
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
-from quorate.client.endpoints import find_endpoints, no_connection
+from quorate.client.endpoints import find_endpoints, no_connection_problem
 from quorate.client.first_request import MAX_RESPONSE_BYTES, post_once
-from quorate.client.known_servers import KnownServers
+from quorate.client.known_servers import PinnedKeysSSLContext
 from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.schema.events import Event
@@ -51,7 +51,7 @@ def test_expired_certificate_is_named_as_the_reason_why_no_node_answers() -> Non
             pki.create_ca("a"), pki.create_csr(pki.generate_key(), "ann"), "ann", expires_s
         )
         save_context(replace(profile("alpha", "https://10.0.0.1:7400"), certificate=signed.decode()))
-        return no_connection("the connection was closed", find_endpoints()).code
+        return no_connection_problem("the connection was closed", find_endpoints()).code
 
     assert (code(-60), code(3600)) == ("profile_not_valid_now", "no_connection")
 
@@ -189,7 +189,7 @@ def test_connection_that_the_server_resets_before_tls_begins_is_closed() -> None
     select.select([connection], [], [])
     descriptor = connection.fileno()
     with pytest.raises(ConnectionResetError) as caught:
-        KnownServers.with_keys(()).wrap_socket(connection)
+        PinnedKeysSSLContext.with_keys(()).wrap_socket(connection)
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(descriptor)
     assert "closed the connection" in str(caught.value)

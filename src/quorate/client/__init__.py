@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.client.async_cluster import AsyncCluster, AsyncPendingChange
 from quorate.client.cluster import Cluster, PendingChange
-from quorate.client.endpoints import find_cluster
+from quorate.client.endpoints import find_cluster_endpoints
 from quorate.client.errors import CallFailed, ChangeFailed, NoConnection, NotFinished, OutcomeUnknown, Unavailable
 from quorate.model.problems import Refused
 
@@ -31,10 +31,10 @@ __all__ = [
     "open_cluster",
 ]
 
-RETRY_FOR_S: Final = 10.0
+DEFAULT_RETRY_PERIOD_S: Final = 10.0
 
 
-def open_cluster(name: str = "", *, retry_for_s: float = RETRY_FOR_S) -> Cluster:
+def open_cluster(name: str = "", *, retry_for_s: float = DEFAULT_RETRY_PERIOD_S) -> Cluster:
     """Return a cluster, for `with` or for `async with`. Raise NoConnection if the cluster cannot be found.
 
     `name` is the name of the cluster, the address of any node, or the path of a Unix socket. The name and the address
@@ -43,4 +43,4 @@ def open_cluster(name: str = "", *, retry_for_s: float = RETRY_FOR_S) -> Cluster
     If the connection is lost, requests go to another node. If no node responds, they are retried for `retry_for_s`
     seconds.
     """
-    return Cluster(find_cluster(name), retry_for_s=retry_for_s)
+    return Cluster(find_cluster_endpoints(name), retry_for_s=retry_for_s)

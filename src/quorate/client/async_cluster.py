@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Collection, Mapping, Sequence
 from typing import Final, TypeVar
 
 from quorate.client.connection import RESPONSE_TIMEOUT_S, Connection
-from quorate.client.endpoints import path_of
+from quorate.client.endpoints import api_path
 from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.model.base import LocalValue, Value
 from quorate.model.problems import Refused, error
@@ -35,8 +35,8 @@ from quorate.schema.previews import Preview
 
 V = TypeVar("V", bound=Value)
 
-WAIT_S: Final = 60.0
-MAX_POLL_S: Final = 15.0
+DEFAULT_WAIT_TIMEOUT_S: Final = 60.0
+LONG_POLL_TIMEOUT_S: Final = 15.0
 """The maximum wait per request, in seconds. If a node stops responding, the next request goes to another node."""
 
 
@@ -77,7 +77,7 @@ class AsyncPendingChange:
             raise ValueError("the change was made, and is not a preview")
         return self.response.preview
 
-    async def wait(self, timeout_s: float = WAIT_S) -> ChangeResponse:
+    async def wait(self, timeout_s: float = DEFAULT_WAIT_TIMEOUT_S) -> ChangeResponse:
         """Wait until the change has taken effect, for example until a group is online on its new node.
 
         Raise ChangeFailed if the change cannot take effect, and NotFinished after `timeout_s` seconds. Raise
@@ -88,7 +88,7 @@ class AsyncPendingChange:
             if "change_id" not in request.query:
                 raise ValueError("nobody can wait for this change later; give wait_s with the change")
             left_s = max(end_s - time.monotonic(), 0.0)
-            part_s = min(left_s, MAX_POLL_S)
+            part_s = min(left_s, LONG_POLL_TIMEOUT_S)
             self.response = await self._connection.send(
                 request.method,
                 request.path,
@@ -242,7 +242,9 @@ class AsyncCluster:
         `path` has the parts of the route after `/v1`, and `kind` is the type of the response in `quorate.schema`. The
         request times out after `timeout_s` seconds.
         """
-        return await self._connection.send("GET", path_of(*path), kind, query=query, timeout_s=timeout_s, changes=False)
+        return await self._connection.send(
+            "GET", api_path(*path), kind, query=query, timeout_s=timeout_s, changes=False
+        )
 
     async def change(
         self,
@@ -267,14 +269,14 @@ class AsyncCluster:
             parameters["preview"] = "true"
         elif is_idempotent(path):
             parameters["change_id"] = await self._connection.new_change_id()
-        request = ChangeRequest(method, path_of(*path), parameters, body)
+        request = ChangeRequest(method, api_path(*path), parameters, body)
         try:
             return await self._send_change(request, wait_s)
         except Refused as refused:
             if [problem.code for problem in refused.problems] != ["change_id_time"]:
                 raise
         # The node's clock was stepped, or this machine was suspended.
-        await self._connection.renew()
+        await self._connection.reset()
         parameters["change_id"] = await self._connection.new_change_id()
         return await self._send_change(request, wait_s)
 
@@ -304,4 +306,4 @@ class AsyncCluster:
 
         The request is never retried. `fetch` describes the parameters.
         """
-        return await self._connection.send(method, path_of(*path), kind, query=query, body=body, timeout_s=timeout_s)
+        return await self._connection.send(method, api_path(*path), kind, query=query, body=body, timeout_s=timeout_s)

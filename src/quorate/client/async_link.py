@@ -6,12 +6,12 @@ import asyncio
 from collections.abc import AsyncGenerator
 
 from quorate.client.endpoints import Endpoint
-from quorate.client.links import LineSplitter, Request, as_link_lost, transport_options
-from quorate.client.responses import Response, raise_problems
+from quorate.client.links import LineSplitter, Request, translate_transport_errors, transport_options
+from quorate.client.responses import Response, raise_for_status
 from quorate.runtime.http_clients import HttpClient
 
 
-class AsyncLink:
+class AsyncTransport:
     """An asyncio HTTP connection to one node."""
 
     def __init__(self, endpoint: Endpoint) -> None:
@@ -19,21 +19,21 @@ class AsyncLink:
         self._url, self._http = endpoint.url, HttpClient(**{**options, "tls": options["tls"] or False})
 
     async def send(self, request: Request) -> Response:
-        """Send a request, and return the response. Raise LinkLost."""
-        with as_link_lost():
+        """Send a request, and return the response. Raise TransportError."""
+        with translate_transport_errors():
             response = await self._http.send(request.to(self._url))
         return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
+        """Yield the lines of a streaming response. Raise TransportError, Refused or CallFailed."""
         lines = LineSplitter()
-        with as_link_lost():
+        with translate_transport_errors():
             async with self._http.stream(request.to(self._url)) as response:
                 async for chunk in response.aiter_raw():
                     for line in lines.split(chunk):
                         if response.is_success:
                             yield line
-        raise_problems(Response(response.status_code, lines.rest))
+        raise_for_status(Response(response.status_code, lines.rest))
 
     async def close(self) -> None:
         """Close the connection."""

@@ -1,7 +1,7 @@
 """The blocking client, for programs without asyncio.
 
 `client.async_cluster` documents every method. Here, each method runs the coroutine of the same name. With a
-`BlockingLink`, these coroutines block instead of suspending.
+`BlockingTransport`, these coroutines block instead of suspending.
 """
 
 from __future__ import annotations
@@ -11,10 +11,10 @@ from collections.abc import Callable, Collection, Coroutine, Generator, Iterable
 from types import TracebackType
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
-from quorate.client.async_cluster import WAIT_S, AsyncCluster, AsyncPendingChange
+from quorate.client.async_cluster import DEFAULT_WAIT_TIMEOUT_S, AsyncCluster, AsyncPendingChange
 from quorate.client.connection import Connection
 from quorate.client.endpoints import Endpoint
-from quorate.client.links import BlockingLink
+from quorate.client.links import BlockingTransport
 from quorate.model.problems import Problem
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import Event
@@ -45,7 +45,7 @@ def _blocking(
     return run
 
 
-def _changing(
+def _blocking_change(
     method: Callable[Concatenate[AsyncCluster, P], Coroutine[Any, Any, AsyncPendingChange]],
 ) -> Callable[Concatenate[Cluster, P], PendingChange]:
 
@@ -72,7 +72,7 @@ class PendingChange:
         """What the change would do, step by step. Raise ValueError if the change is not a preview."""
         return self._change.preview
 
-    def wait(self, timeout_s: float = WAIT_S) -> ChangeResponse:
+    def wait(self, timeout_s: float = DEFAULT_WAIT_TIMEOUT_S) -> ChangeResponse:
         """Wait until the change has taken effect.
 
         `AsyncPendingChange.wait` describes the timeout and the exceptions.
@@ -103,7 +103,7 @@ class Cluster:
         self._on_outdated = on_outdated
         self._endpoints = tuple(endpoints)
         self._retry_for_s = retry_for_s
-        self._connection = Connection(self._endpoints, BlockingLink, retry_for_s, on_outdated)
+        self._connection = Connection(self._endpoints, BlockingTransport, retry_for_s, on_outdated)
         self._cluster = AsyncCluster(self._connection)
 
     def __enter__(self) -> Self:
@@ -116,9 +116,9 @@ class Cluster:
         self.close()
 
     async def __aenter__(self) -> AsyncCluster:
-        from quorate.client.async_link import AsyncLink
+        from quorate.client.async_link import AsyncTransport
 
-        self._connection = Connection(self._endpoints, AsyncLink, self._retry_for_s, self._on_outdated)
+        self._connection = Connection(self._endpoints, AsyncTransport, self._retry_for_s, self._on_outdated)
         await self._connection.open()
         return AsyncCluster(self._connection)
 
@@ -140,15 +140,15 @@ class Cluster:
     history = _blocking(AsyncCluster.history)
     incidents = _blocking(AsyncCluster.incidents)
     explain_group = _blocking(AsyncCluster.explain_group)
-    start_group = _changing(AsyncCluster.start_group)
-    stop_group = _changing(AsyncCluster.stop_group)
-    move_group = _changing(AsyncCluster.move_group)
-    drain_node = _changing(AsyncCluster.drain_node)
-    resume_node = _changing(AsyncCluster.resume_node)
-    register_type = _changing(AsyncCluster.register_type)
-    unregister_type = _changing(AsyncCluster.unregister_type)
+    start_group = _blocking_change(AsyncCluster.start_group)
+    stop_group = _blocking_change(AsyncCluster.stop_group)
+    move_group = _blocking_change(AsyncCluster.move_group)
+    drain_node = _blocking_change(AsyncCluster.drain_node)
+    resume_node = _blocking_change(AsyncCluster.resume_node)
+    register_type = _blocking_change(AsyncCluster.register_type)
+    unregister_type = _blocking_change(AsyncCluster.unregister_type)
     fetch = _blocking(AsyncCluster.fetch)
-    change = _changing(AsyncCluster.change)
+    change = _blocking_change(AsyncCluster.change)
     request = _blocking(AsyncCluster.request)
 
     def watch(

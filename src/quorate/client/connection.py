@@ -3,7 +3,7 @@
 A query is retried, on the same node or another. A change is retried only if it has an id, because the cluster then
 makes it at most once (decision 0190).
 
-The functions are coroutines. With `BlockingLink` they never suspend, so programs without asyncio can use them too.
+The functions are coroutines. With `BlockingTransport` they never suspend, so programs without asyncio can use them too.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapp
 from contextlib import aclosing, asynccontextmanager
 from typing import Final, TypeVar
 
-from quorate.client.endpoints import Endpoint, endpoints_of, no_connection
+from quorate.client.endpoints import Endpoint, context_endpoints, no_connection_problem
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
-from quorate.client.links import Link, LinkLost, Request
+from quorate.client.links import NodeTransport, Request, TransportError
 from quorate.client.renewal import renew_context
-from quorate.client.responses import Response, decode_response, raise_problems
+from quorate.client.responses import Response, decode_response, raise_for_status
 from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field
 from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
@@ -37,27 +37,27 @@ with 10,000 groups."""
 FIRST_RESPONSE_TIMEOUT_S: Final = 5.0
 """The timeout for a node's first response, in seconds, if there is another node to try."""
 
-RECONNECT_PAUSE_S: Final = 0.5
+RECONNECT_DELAY_S: Final = 0.5
 
-MAX_AGE_S: Final = 86_400.0
+MAX_CONNECTION_AGE_S: Final = 86_400.0
 """The age at which a working connection is replaced, in seconds. With each new connection, the client learns the
 current addresses of the nodes, and renews a certificate that expires soon."""
 
-MAX_REFUSING_NODES: Final = 3
+MAX_NODES_PER_RETRY_ROUND: Final = 3
 """The number of nodes that are tried in turn if each of them is temporarily unable to execute the request."""
 
 STREAM_READ_TIMEOUT_S: Final = 40.0
 """The read timeout of an event stream, in seconds. A node sends a keepalive comment every 15 s."""
 
-UNKNOWN_EVENT: Final = "none"
+UNKNOWN_EVENT_ID: Final = "none"
 """An id that no event has. The node then starts the stream with the event `reconnected`."""
 
-NO_EVENT: Final = b": no event in time"
+IDLE_TIMEOUT_COMMENT: Final = b": no event in time"
 """The comment with which a node ends an event stream when the client's idle timeout has passed."""
 
 
-class _Node(MutableState, eq=False):
-    link: Link
+class _NodeConnection(MutableState, eq=False):
+    link: NodeTransport
     endpoint: Endpoint
     name: str
     time_s: float
@@ -66,17 +66,17 @@ class _Node(MutableState, eq=False):
     """The time of this first response on the local monotonic clock."""
     requests: int = 0
     """The number of requests in flight."""
-    is_left: bool = False
+    is_released: bool = False
 
 
-class _Attempts(MutableState):
+class _RetryState(MutableState):
     retry_for_s: float
     """For how many seconds the request is retried after the first failure."""
     end_s: float = 0.0
     failure: CallFailed | None = None
     lost: set[str] = set()
     """The nodes that closed the connection instead of responding."""
-    avoided: list[_Node] = []
+    avoided: list[_NodeConnection] = []
     """The nodes that are not tried again before the next pause."""
 
     def add(self, failure: CallFailed) -> None:
@@ -100,7 +100,7 @@ class Connection:
     def __init__(
         self,
         endpoints: Iterable[Endpoint],
-        link_type: type[Link],
+        link_type: type[NodeTransport],
         retry_for_s: float,
         on_outdated: Callable[[Problem], None] | None = None,
     ) -> None:
@@ -113,23 +113,23 @@ class Connection:
         self._endpoints = list(endpoints)
         self._link_type = link_type
         self._retry_for_s = retry_for_s
-        self._node: _Node | None = None
+        self._node: _NodeConnection | None = None
         self._was_open = False
         self._is_closed = False
 
     async def close(self) -> None:
         """Close the connection permanently. This also ends event streams."""
         self._is_closed = True
-        await self.renew()
+        await self.reset()
 
-    async def open(self) -> _Node:
+    async def open(self) -> _NodeConnection:
         """Connect to the first node that responds, if there is no connection yet. Raise NoConnection."""
-        return await self._reach(_Attempts(self._retry_for_s))
+        return await self._acquire(_RetryState(self._retry_for_s))
 
-    async def renew(self) -> None:
+    async def reset(self) -> None:
         """Drop the connection, so that the next request opens a new one."""
         if self._node is not None:
-            await self._leave(self._node)
+            await self._release(self._node)
 
     async def new_change_id(self) -> str:
         """Return a new idempotency key for a change. Raise NoConnection.
@@ -159,15 +159,15 @@ class Connection:
         """
         content = encode(body) if body is not None else None
         request = Request(method=method, path=path, query=query or {}, content=content, timeout_s=timeout_s)
-        attempts = _Attempts(self._retry_for_s if retry_for_s is None else retry_for_s)
+        attempts = _RetryState(self._retry_for_s if retry_for_s is None else retry_for_s)
         while True:
-            node = await self._reach(attempts)
+            node = await self._acquire(attempts)
             try:
                 async with self._using(node):
                     response = await node.link.send(request)
-            except LinkLost as loss:
-                await self._leave(node)
-                failure: CallFailed = NoConnection([no_connection(str(loss), [node.endpoint])])
+            except TransportError as loss:
+                await self._release(node)
+                failure: CallFailed = NoConnection([no_connection_problem(str(loss), [node.endpoint])])
                 if changes and loss.was_sent:
                     failure = OutcomeUnknown([error("answer_lost", receiver=node.endpoint.label, problem=loss)])
                     if not is_idempotent:
@@ -179,7 +179,7 @@ class Connection:
                 attempts.lost.add(node.name)
                 continue
             try:
-                raise_problems(response)
+                raise_for_status(response)
             except Unavailable as problem:
                 attempts.add(problem)
             except OutcomeUnknown as problem:
@@ -188,7 +188,7 @@ class Connection:
                 attempts.add(problem)
             else:
                 return decode_response(response, kind)
-            await self._leave(node)
+            await self._release(node)
             attempts.avoided.append(node)
 
     async def events(
@@ -203,14 +203,14 @@ class Connection:
         query = {"kinds": ",".join(kinds)} if kinds else {}
         if idle_s is not None:
             query["idle_s"] = f"{idle_s:g}"
-        sent_id = after = after or UNKNOWN_EVENT
+        sent_id = after = after or UNKNOWN_EVENT_ID
         while not self._is_closed:
             try:
-                node = await self._reach(_Attempts(retry_for_s=0.0))
+                node = await self._acquire(_RetryState(retry_for_s=0.0))
             except NoConnection:
                 if not self._was_open or not reconnects:
                     raise
-                await self._link_type.pause(RECONNECT_PAUSE_S)
+                await self._link_type.pause(RECONNECT_DELAY_S)
                 continue
             headers = {"last-event-id": after}
             request = Request(
@@ -219,7 +219,7 @@ class Connection:
             try:
                 async with self._using(node), aclosing(node.link.lines(request)) as lines:
                     async for line in lines:
-                        if self._is_closed or line == NO_EVENT:
+                        if self._is_closed or line == IDLE_TIMEOUT_COMMENT:
                             return
                         if line.startswith(b"id: "):
                             sent_id = line.removeprefix(b"id: ").decode(errors="replace")
@@ -229,27 +229,27 @@ class Connection:
                             yield event
                         elif not line:
                             after = sent_id  # also the id of an event that was filtered out
-            except LinkLost as loss:
+            except TransportError as loss:
                 if not reconnects:
-                    raise NoConnection([no_connection(str(loss), [node.endpoint])]) from loss
-            await self._leave(node)
+                    raise NoConnection([no_connection_problem(str(loss), [node.endpoint])]) from loss
+            await self._release(node)
             if not reconnects:
                 return
-            await self._link_type.pause(RECONNECT_PAUSE_S)
+            await self._link_type.pause(RECONNECT_DELAY_S)
 
-    async def _reach(self, attempts: _Attempts) -> _Node:
+    async def _acquire(self, attempts: _RetryState) -> _NodeConnection:
         """Raise the request's failure if no node responds within the retry period."""
         while True:
             if self._is_closed:
                 raise RuntimeError("the connection to the cluster is closed")
             if self._node is not None:
                 is_avoided = self._node.name in {node.name for node in attempts.avoided}
-                if not is_avoided and time.monotonic() - self._node.responded_s < MAX_AGE_S:
+                if not is_avoided and time.monotonic() - self._node.responded_s < MAX_CONNECTION_AGE_S:
                     return self._node
-                await self._leave(self._node)
-            if len(attempts.avoided) < MAX_REFUSING_NODES:
+                await self._release(self._node)
+            if len(attempts.avoided) < MAX_NODES_PER_RETRY_ROUND:
                 found = await self._connect(attempts.avoided)
-                if isinstance(found, _Node):
+                if isinstance(found, _NodeConnection):
                     if self._node is None:
                         self._node, self._was_open = found, True
                     else:  # another task was faster
@@ -260,9 +260,9 @@ class Connection:
                 if attempts.failure is None:
                     attempts.add(found)
             attempts.reset()
-            await self._link_type.pause(RECONNECT_PAUSE_S)
+            await self._link_type.pause(RECONNECT_DELAY_S)
 
-    async def _connect(self, avoided: Collection[_Node]) -> _Node | NoConnection:
+    async def _connect(self, avoided: Collection[_NodeConnection]) -> _NodeConnection | NoConnection:
         skipped, names = {node.endpoint.label for node in avoided}, {node.name for node in avoided}
         endpoints = [endpoint for endpoint in self._endpoints if endpoint.label not in skipped]
         timeout_s = FIRST_RESPONSE_TIMEOUT_S if len(endpoints) > 1 else RESPONSE_TIMEOUT_S
@@ -276,56 +276,56 @@ class Connection:
                 response = await link.send(Request(method="GET", path="/v1/me", timeout_s=timeout_s))
                 me = _who_am_i(response, endpoint)
                 if me.node not in names:
-                    await self._learn(endpoint, me, link)
+                    await self._update_endpoints(endpoint, me, link)
                     if me.outdated is not None and self._on_outdated is not None:
                         self._on_outdated(me.outdated)
-                    return _Node(link, endpoint, me.node, me.time_s)
-            except LinkLost as loss:
+                    return _NodeConnection(link, endpoint, me.node, me.time_s)
+            except TransportError as loss:
                 why, cause = f"{endpoint.label}: {loss}", loss
-                unknown = unknown or (endpoint.label if loss.is_unknown else "")
+                unknown = unknown or (endpoint.label if loss.is_unknown_key else "")
             except BaseException:  # the caller has canceled the request
                 await link.close()
                 raise
             await link.close()
-        failure = NoConnection([no_connection(why, self._endpoints, unknown)])
+        failure = NoConnection([no_connection_problem(why, self._endpoints, unknown)])
         failure.__cause__ = cause
         return failure
 
-    async def _learn(self, endpoint: Endpoint, me: WhoAmI, link: Link) -> None:
+    async def _update_endpoints(self, endpoint: Endpoint, me: WhoAmI, link: NodeTransport) -> None:
         """Remember the current addresses of all nodes, and try this node first from now on."""
 
         async def post(path: str, body: Value) -> bytes:
             try:
                 request = Request(method="POST", path=path, content=encode(body), timeout_s=RESPONSE_TIMEOUT_S)
                 return (await link.send(request)).content
-            except LinkLost as loss:
+            except TransportError as loss:
                 raise OSError(str(loss)) from loss
 
         known, current = endpoint.context, await renew_context(endpoint, me, post)
         if known is not None and current is not None and endpoint.context_directory is not None:
             all_known = {one.url for one in self._endpoints}.issuperset(known.endpoints)
             if all_known:  # else the user chose one node
-                self._endpoints = endpoints_of(current, endpoint.context_directory)
+                self._endpoints = context_endpoints(current, endpoint.context_directory)
         self._endpoints.sort(key=lambda one: one.url != endpoint.url)
 
     @asynccontextmanager
-    async def _using(self, node: _Node) -> AsyncGenerator[None]:
+    async def _using(self, node: _NodeConnection) -> AsyncGenerator[None]:
         """Keep the connection to a node open during a request."""
         node.requests += 1
         try:
             yield
         finally:
             node.requests -= 1
-            if node.is_left and not node.requests:
+            if node.is_released and not node.requests:
                 await node.link.close()
 
-    async def _leave(self, node: _Node) -> None:
+    async def _release(self, node: _NodeConnection) -> None:
         """Send no further requests to this node. Its connection is closed when those in flight have finished."""
         if self._node is node:
             self._node = None
-        if not node.is_left and not node.requests:
+        if not node.is_released and not node.requests:
             await node.link.close()
-        node.is_left = True
+        node.is_released = True
 
 
 def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:

@@ -22,7 +22,7 @@ from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
 
-ENDPOINT_ENVIRONMENT: Final = "QUORATE_ENDPOINT"
+ENDPOINT_ENV_VAR: Final = "QUORATE_ENDPOINT"
 DEFAULT_PORT: Final = 7400
 
 
@@ -42,7 +42,7 @@ class Endpoint(LocalValue):
 
 def local_socket(given: str = "") -> Path | None:
     """Return the socket of the local daemon, or None if the user chose another endpoint or a context."""
-    if given or os.environ.get(ENDPOINT_ENVIRONMENT) or os.environ.get(CONTEXT_ENV_VAR):
+    if given or os.environ.get(ENDPOINT_ENV_VAR) or os.environ.get(CONTEXT_ENV_VAR):
         return None
     return _root() / "run/quorate/service.sock"
 
@@ -53,7 +53,7 @@ def _root() -> Path:
 
 def find_endpoints(given: str = "") -> list[Endpoint]:
     """Return the endpoints in the order in which to try them. Raise NoConnection if no endpoint is known."""
-    requested = given or os.environ.get(ENDPOINT_ENVIRONMENT, "")
+    requested = given or os.environ.get(ENDPOINT_ENV_VAR, "")
     if requested:
         return [_parse_endpoint(requested)]
     local = local_socket(given)
@@ -63,7 +63,7 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     chosen = os.environ.get(CONTEXT_ENV_VAR, "")
     names = [chosen] if chosen else list(contexts)
     if len(names) == 1 and names[0] in contexts:
-        return endpoints_of(contexts[names[0]], contexts_directory() / names[0])
+        return context_endpoints(contexts[names[0]], contexts_directory() / names[0])
     if chosen:
         near, known = similar_name(chosen, contexts), ", ".join(contexts) or "none"
         raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(chosen), known=known)])
@@ -74,7 +74,7 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     raise NoConnection([error("no_cluster_here", socket=local)])
 
 
-def find_cluster(given: str = "") -> list[Endpoint]:
+def find_cluster_endpoints(given: str = "") -> list[Endpoint]:
     """Return the endpoints of all nodes of a cluster, in the order in which to try them.
 
     `given` is the name of the cluster or of a saved context, or an endpoint. Without `given`, `find_endpoints` chooses
@@ -87,17 +87,17 @@ def find_cluster(given: str = "") -> list[Endpoint]:
     if len(names) > 1:
         raise NoConnection([error("several_profiles", known=", ".join(names))])
     if names:
-        return endpoints_of(contexts[names[0]], contexts_directory() / names[0])
+        return context_endpoints(contexts[names[0]], contexts_directory() / names[0])
     if given and not _is_address(given, contexts):
         near, known = similar_name(given, contexts), ", ".join(contexts) or "none"
         raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(given), known=known)])
     found = find_endpoints(given)
     profile, directory = found[0].context, found[0].context_directory
-    others = endpoints_of(profile, directory) if profile is not None and directory is not None else []
+    others = context_endpoints(profile, directory) if profile is not None and directory is not None else []
     return list(dict.fromkeys([*found, *others]))
 
 
-def endpoints_of(context: ClientContext, directory: Path) -> list[Endpoint]:
+def context_endpoints(context: ClientContext, directory: Path) -> list[Endpoint]:
     """Return the endpoints of a client context (saved addresses and credentials) stored in `directory`."""
     return [Endpoint(url, context=context, context_directory=directory) for url in context.endpoints]
 
@@ -131,7 +131,7 @@ def _parse_endpoint(text: str) -> Endpoint:
     return Endpoint(url, context=contexts[chosen], context_directory=contexts_directory() / chosen)
 
 
-def path_of(*parts: str) -> str:
+def api_path(*parts: str) -> str:
     """Build the path of a REST API route, with the names of objects URL-quoted.
 
     Raise Refused if a name is empty, because the path would then mean something else.
@@ -141,7 +141,7 @@ def path_of(*parts: str) -> str:
     return "/v1/" + "/".join(quote(part, safe="") for part in parts)
 
 
-def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Problem:
+def no_connection_problem(why: str, endpoints: list[Endpoint], unknown: str = "") -> Problem:
     """Build the error for a failure to connect to any of `endpoints`, naming the most specific cause.
 
     `unknown` is an endpoint whose server presented a public key that is not pinned in the client context.

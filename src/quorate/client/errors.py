@@ -19,7 +19,7 @@ from collections.abc import Iterable
 
 from quorate.model.problems import Problem
 
-UNKNOWN_KEY = "the context does not know the key of the machine that responds"
+UNKNOWN_SERVER_KEY_MESSAGE = "the context does not know the key of the machine that responds"
 
 
 class CallFailed(Exception):

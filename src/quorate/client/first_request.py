@@ -8,13 +8,13 @@ from typing import Final, TypeVar
 
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.links import CONNECT_TIMEOUT_S
-from quorate.client.responses import Response, decode_response, raise_problems
+from quorate.client.responses import Response, decode_response, raise_for_status
 from quorate.model.base import Value, encode
 from quorate.model.problems import error
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
 
-NODE_CERTIFICATE_NAME: Final = "localhost"
+NODE_TLS_SERVER_NAME: Final = "localhost"
 """The name for which the certificate of every node is valid. The certificate of a witness host is not valid for it."""
 
 RESPONSE_TIMEOUT_S: Final = 20.0
@@ -48,5 +48,5 @@ def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[
             raise OutcomeUnknown([error("answer_lost", receiver=url, problem=problem)]) from problem
         raise NoConnection([error("no_connection", where="endpoint", endpoints=url, problem=problem)]) from problem
     whole = Response(response.status, response.content)
-    raise_problems(whole)
+    raise_for_status(whole)
     return decode_response(whole, kind)

@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 
 from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.errors import NoConnection, OutcomeUnknown
-from quorate.client.first_request import NODE_CERTIFICATE_NAME, post_once
+from quorate.client.first_request import NODE_TLS_SERVER_NAME, post_once
 from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
 from quorate.model.cluster.enrolment import ADD_EVICT_DELAY, EnrolmentRequest, EnrolmentResponse
@@ -45,7 +45,7 @@ def enroll_witness(token: JoinToken, request: WitnessRequest) -> WitnessResponse
     return _send(token, "/v1/witness-join", request, WitnessResponse)
 
 
-class _NotValidNow(OSError):
+class _OutsideValidityPeriod(OSError):
     """A node's certificates match the token, but are outside their validity period by the local clock."""
 
     def __init__(self, now: str, begin: str, end: str) -> None:
@@ -74,13 +74,13 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
         context.sslsocket_class = TlsSocket
         context.load_verify_locations(cadata=ca)
         try:
-            return post_once(url, context, path, request, response_type, server_name=NODE_CERTIFICATE_NAME)
+            return post_once(url, context, path, request, response_type, server_name=NODE_TLS_SERVER_NAME)
         except NoConnection as problem:
             why.append(f"{host}:{port}: {problem}")
         except OutcomeUnknown as problem:
             raise OutcomeUnknown([error("join_answer_lost", host=host)]) from problem
     for one in found:
-        if isinstance(one, _NotValidNow):
+        if isinstance(one, _OutsideValidityPeriod):
             raise Refused([one.problem])
     raise NoConnection([error("no_node_answers", problems="; ".join(why))])
 
@@ -120,7 +120,7 @@ def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
         raise OSError(f"its certificate cannot be read: {problem}") from problem
     now = time.strftime(TIME_FORMAT, time.gmtime())
     if not max(begins) <= now <= min(ends):
-        raise _NotValidNow(now, max(begins), min(ends))
+        raise _OutsideValidityPeriod(now, max(begins), min(ends))
 
 
 def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:

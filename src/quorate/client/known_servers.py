@@ -10,12 +10,12 @@ import ssl
 from collections.abc import Iterable
 
 from quorate.certificates import parse_certificate
-from quorate.client.errors import UNKNOWN_KEY
+from quorate.client.errors import UNKNOWN_SERVER_KEY_MESSAGE
 from quorate.runtime.overriding import override
 from quorate.runtime.tls_socket import TlsSocket
 
 
-class _KnownServer(TlsSocket):
+class _PinnedSocket(TlsSocket):
     """Closes a connection to an unknown server before anything is sent."""
 
     @override
@@ -28,7 +28,7 @@ class _KnownServer(TlsSocket):
             raise
 
 
-class _KnownServerOfAsyncio(ssl.SSLObject):
+class _PinnedSSLObject(ssl.SSLObject):
     """Aborts an asyncio connection to an unknown server before anything is sent."""
 
     @override
@@ -39,16 +39,16 @@ class _KnownServerOfAsyncio(ssl.SSLObject):
 
 def _check_server(connection: ssl.SSLSocket | ssl.SSLObject) -> None:
     shown, context = connection.getpeercert(binary_form=True), connection.context
-    assert isinstance(context, KnownServers)
+    assert isinstance(context, PinnedKeysSSLContext)
     try:
         key = parse_certificate(shown or b"").key_hash
     except ValueError as problem:
-        raise ssl.SSLCertVerificationError(UNKNOWN_KEY) from problem
+        raise ssl.SSLCertVerificationError(UNKNOWN_SERVER_KEY_MESSAGE) from problem
     if key not in context.keys:
-        raise ssl.SSLCertVerificationError(UNKNOWN_KEY)
+        raise ssl.SSLCertVerificationError(UNKNOWN_SERVER_KEY_MESSAGE)
 
 
-class KnownServers(ssl.SSLContext):
+class PinnedKeysSSLContext(ssl.SSLContext):
     """An SSL context that accepts only servers with certain public keys, given by their SHA-256 hashes.
 
     It does not matter who signed the servers' certificates.
@@ -57,13 +57,13 @@ class KnownServers(ssl.SSLContext):
     keys: frozenset[str] = frozenset()
 
     @staticmethod
-    def with_keys(keys: Iterable[str]) -> KnownServers:
+    def with_keys(keys: Iterable[str]) -> PinnedKeysSSLContext:
         """Return a client SSL context that accepts only servers with these public keys."""
-        context = KnownServers(ssl.PROTOCOL_TLS_CLIENT)
+        context = PinnedKeysSSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-        context.sslsocket_class = _KnownServer
-        context.sslobject_class = _KnownServerOfAsyncio
+        context.sslsocket_class = _PinnedSocket
+        context.sslobject_class = _PinnedSSLObject
         context.keys = frozenset(keys)
         return context

@@ -1,7 +1,7 @@
 """HTTP connections to one node.
 
-`BlockingLink` is for programs without asyncio, and `client.async_link` for programs with it. Both have the same
-methods, so that `client.connection` can use either. The methods of `BlockingLink` are coroutines that never suspend.
+`BlockingTransport` is for programs without asyncio, and `client.async_link` for programs with it. Both have the same
+methods, so that `client.connection` can use either. The methods of `BlockingTransport` are coroutines that never suspend.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from collections.abc import AsyncGenerator, Iterator, Mapping
 from typing import Any, Final, Protocol
 
 from quorate.client.endpoints import Endpoint
-from quorate.client.errors import UNKNOWN_KEY
-from quorate.client.responses import Response, raise_problems
+from quorate.client.errors import UNKNOWN_SERVER_KEY_MESSAGE
+from quorate.client.responses import Response, raise_for_status
 from quorate.model.base import LocalValue
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
@@ -25,7 +25,7 @@ TRANSFER_TIMEOUT_S: Final = 600.0
 MAX_RESPONSE_BYTES: Final = 1 << 30
 MAX_LINE_BYTES: Final = 16 << 20
 
-KEEP_ALIVE: Final = (
+TCP_KEEPALIVE_OPTIONS: Final = (
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 1),
@@ -63,12 +63,12 @@ class Request(LocalValue, kw_only=True):
         )
 
 
-class LinkLost(Exception):
+class TransportError(Exception):
     """Raised if the connection to a node fails or times out before a response arrives."""
 
     def __init__(self, why: str, *, was_sent: bool, timed_out: bool) -> None:
         super().__init__(why)
-        self.is_unknown = UNKNOWN_KEY in why
+        self.is_unknown_key = UNKNOWN_SERVER_KEY_MESSAGE in why
         """True if the server's public key is not pinned in the client context. Nothing was sent to it."""
         self.was_sent = was_sent
         """True if the node may have received the request."""
@@ -76,17 +76,17 @@ class LinkLost(Exception):
         """True if the node kept the connection open, but sent nothing before the timeout."""
 
 
-class Link(Protocol):
+class NodeTransport(Protocol):
     """A connection to one node."""
 
     def __init__(self, endpoint: Endpoint) -> None: ...
 
     async def send(self, request: Request) -> Response:
-        """Send a request, and return the response. Raise LinkLost."""
+        """Send a request, and return the response. Raise TransportError."""
         ...
 
     def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
+        """Yield the lines of a streaming response. Raise TransportError, Refused or CallFailed."""
         ...
 
     async def close(self) -> None:
@@ -99,27 +99,27 @@ class Link(Protocol):
         ...
 
 
-class BlockingLink:
+class BlockingTransport:
     """A blocking HTTP connection to one node."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._url, self._http = endpoint.url, DirectHttpClient(**transport_options(endpoint))
 
     async def send(self, request: Request) -> Response:
-        """Send a request, and return the response. Raise LinkLost."""
-        with as_link_lost():
+        """Send a request, and return the response. Raise TransportError."""
+        with translate_transport_errors():
             response = self._http.send(request.to(self._url))
         return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
+        """Yield the lines of a streaming response. Raise TransportError, Refused or CallFailed."""
         lines = LineSplitter()
-        with as_link_lost(), self._http.stream(request.to(self._url)) as (status, chunks):
+        with translate_transport_errors(), self._http.stream(request.to(self._url)) as (status, chunks):
             for chunk in chunks:
                 for line in lines.split(chunk):
                     if status == 200:
                         yield line
-        raise_problems(Response(status, lines.rest))
+        raise_for_status(Response(status, lines.rest))
 
     async def close(self) -> None:
         """Close the connection."""
@@ -150,23 +150,23 @@ class LineSplitter:
 
 
 @contextlib.contextmanager
-def as_link_lost() -> Iterator[None]:
-    """Re-raise the HTTP client's `NoResponse` as `LinkLost`."""
+def translate_transport_errors() -> Iterator[None]:
+    """Re-raise the HTTP client's `NoResponse` as `TransportError`."""
     try:
         yield
     except NoResponse as problem:
         is_silent = problem.was_sent and problem.timed_out
-        raise LinkLost(str(problem), was_sent=problem.was_sent, timed_out=is_silent) from problem
+        raise TransportError(str(problem), was_sent=problem.was_sent, timed_out=is_silent) from problem
 
 
 def transport_options(endpoint: Endpoint) -> dict[str, Any]:
     """Return the arguments for an HTTP client that connects to this endpoint."""
     if endpoint.socket is not None:
         return {"uds": str(endpoint.socket), "tls": None}
-    from quorate.client.known_servers import KnownServers  # the ssl module is slow to import
+    from quorate.client.known_servers import PinnedKeysSSLContext  # the ssl module is slow to import
 
     assert endpoint.context is not None
     assert endpoint.context_directory is not None
-    context = KnownServers.with_keys(endpoint.context.servers)
+    context = PinnedKeysSSLContext.with_keys(endpoint.context.servers)
     context.load_cert_chain(endpoint.context_directory / "client.pem", endpoint.context_directory / "client.key")
-    return {"tls": context, "socket_options": KEEP_ALIVE}
+    return {"tls": context, "socket_options": TCP_KEEPALIVE_OPTIONS}

@@ -16,7 +16,7 @@ from quorate.model.base import CorruptData, Value, decode, replace
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import CertificateRenewalRequest, IssuedCertificate
 
-RENEW_DAYS: Final = 60
+RENEW_BEFORE_EXPIRY_DAYS: Final = 60
 """A user's certificate is renewed when it has fewer than this many days left."""
 
 
@@ -36,7 +36,10 @@ async def renew_context(
         current = replace(context, endpoints=(*given, *me.endpoints), servers=me.servers)
         if me.authority:
             current = replace(current, authority=me.authority)  # the CA is replaced after each eviction
-        if me.certificate_renews and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_DAYS * 86_400:
+        if (
+            me.certificate_renews
+            and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_BEFORE_EXPIRY_DAYS * 86_400
+        ):
             current = await _with_new_certificate(current, post)
         if current != context:
             write_context(directory, current)

@@ -27,7 +27,7 @@ def decode_response(response: Response, kind: type[V]) -> V:
         raise Unavailable([error("unexpected_answer", status=response.status, problem=problem)]) from problem
 
 
-def raise_problems(response: Response) -> None:
+def raise_for_status(response: Response) -> None:
     """Raise the client exception that matches an HTTP error response. Do nothing for a successful one."""
     if response.status < 300:
         return

@@ -15,7 +15,7 @@ from quorate.cli.top.feed import ClusterFeed
 from quorate.cli.top.row_list import RowList
 from quorate.cli.top.rows import STATE_ICONS, ViewScope, build_rows
 from quorate.client import AsyncCluster, CallFailed
-from quorate.client.async_link import AsyncLink
+from quorate.client.async_link import AsyncTransport
 from quorate.client.connection import Connection
 from quorate.client.endpoints import find_endpoints
 from quorate.model.base import Value
@@ -108,7 +108,7 @@ class TopApp(App[None]):
     def __init__(self, endpoint: str) -> None:
         super().__init__(ansi_color=True)  # use the terminal's colors, even with a light background
         self.theme = "ansi-dark"
-        self._connection = Connection(find_endpoints(endpoint), AsyncLink, 0.0)
+        self._connection = Connection(find_endpoints(endpoint), AsyncTransport, 0.0)
         self._cluster = AsyncCluster(self._connection)
         self._feed = ClusterFeed(self._cluster, self._show)
         self._scope = ViewScope()

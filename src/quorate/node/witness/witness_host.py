@@ -34,7 +34,7 @@ from quorate.api.listeners.unauthenticated import (
 )
 from quorate.client.errors import CallFailed
 from quorate.client.first_request import post_once
-from quorate.client.known_servers import KnownServers
+from quorate.client.known_servers import PinnedKeysSSLContext
 from quorate.control.nodes.join_witness import witnessed_node
 from quorate.core.authority.timings import PROFILES
 from quorate.core.membership.etcd_versions import version_change_problems
@@ -436,7 +436,9 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKey
         for address in node.addresses.values():
             url = f"https://[{address}]:{node.api_port}" if ":" in address else f"https://{address}:{node.api_port}"
             try:
-                return post_once(url, KnownServers.with_keys([node.public_key]), "/v1/witness-keys", body, WitnessKeys)
+                return post_once(
+                    url, PinnedKeysSSLContext.with_keys([node.public_key]), "/v1/witness-keys", body, WitnessKeys
+                )
             except (CallFailed, Refused):
                 continue
     return None
