@@ -13,7 +13,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
+from quorate.control.execution.executor import DryRunResult, execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes import pause_drain_stop as nodes
@@ -45,9 +45,9 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 
 async def preview(world: NodeInMemory, command: Command) -> Preview:
-    with pytest.raises(PreviewOnly) as previewed:
+    with pytest.raises(DryRunResult) as previewed:
         await execute(world, command, new_change_context(world, "ann", "", preview=True))
-    return foreseeing.preview_of(world, previewed.value.changed_view, "x")
+    return foreseeing.preview_change(world, previewed.value.changed_view, "x")
 
 
 async def test_preview_of_a_drain_shows_the_steps_by_name_and_changes_nothing(world: NodeInMemory) -> None:
@@ -156,7 +156,7 @@ async def test_forecast_names_the_new_owner_or_the_unserved_groups_of_each_lost_
     assert [one.group for one in several.unserved] == ["web"]
     with pytest.raises(Refused, match="no quorum storage and no witness"):
         foreseeing.preview_quorum_loss(world)
-    told = foreseeing.forecast(world)
+    told = foreseeing.forecast_failures(world)
     assert [(loss.kind, loss.lost, [m.target for m in loss.moves]) for loss in told.losses] == [
         ("node", "node1", ["node2"]), ("node", "node2", []), ("node", "node3", []),
     ]  # fmt: skip
@@ -178,7 +178,7 @@ async def test_cluster_status_warns_if_a_group_has_no_failover_target(world: Nod
         await run(world, lambda v, o, node=node: nodes.pause_node(v, node, o))  # type: ignore[misc]
     told = [p.what for p in cluster_status(world).problems if p.code == "no_failover_target"]
     assert told == ["if node1 fails, no other node can run web"]
-    loss = foreseeing.forecast(world).losses[0]
+    loss = foreseeing.forecast_failures(world).losses[0]
     assert [one.group for one in loss.unserved] == ["web"]
     assert {"node2 is paused", "node3 is paused"} <= set(loss.unserved[0].why)
 
@@ -209,7 +209,7 @@ async def test_forecast_for_a_lost_witness_says_if_the_majority_remains(tmp_path
         await world.put((keys.SPEC_QUORUM, spec), *statuses)
         found = foreseeing.preview_quorum_loss(world)
         assert (found.keeps_majority, found.further_losses, found.steps) == (True, 0, ())
-        losses = foreseeing.forecast(world).losses
+        losses = foreseeing.forecast_failures(world).losses
         assert [(loss.kind, loss.lost) for loss in losses][-1] == (
             "quorum",
             "light witness" if light else "quorum storage",

@@ -99,7 +99,7 @@ async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refus
 async def test_only_a_few_join_requests_read_the_database_at_a_time(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(executor, "UNAVAILABLE_RETRY_S", 0)  # each request then reads only once
+    monkeypatch.setattr(executor, "STORE_RETRY_PERIOD_S", 0)  # each request then reads only once
     reads = []
 
     def late(call: Call) -> Fault | None:

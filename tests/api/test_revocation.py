@@ -17,7 +17,7 @@ from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.api.routes import SIGN_IN_PATH
 from quorate.api.sign_in import MAX_SIGN_IN_LINKS_PER_MINUTE
 from quorate.control.cluster.users import revoke_user
-from quorate.control.execution.caller_context import context_for
+from quorate.control.execution.caller_context import restrict_context
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.files import key_names
 from quorate.model import keys
@@ -132,7 +132,7 @@ async def test_revocation_never_collides_and_also_ends_access_that_comes_at_the_
 
 async def test_change_that_ends_its_own_access_is_not_denied_if_its_answer_was_lost(rest: Rest) -> None:
     world = rest.world
-    context = context_for(world.caller_with_key(next(iter(world.view.users))), world)
+    context = restrict_context(world.caller_with_key(next(iter(world.view.users))), world)
     world.store.inject(Fault.LOST_ANSWER, Fault.UNAVAILABLE)  # meanwhile, the replica gets the change
     done = await execute(context, lambda view, at: revoke_user(view, "ann", at), new_change_context(world, "ann", ""))
     assert (done.changed, world.view.users) == (True, {})
@@ -178,7 +178,7 @@ async def test_viewer_makes_only_so_many_links_in_a_minute(rest: Rest) -> None:
 
 async def test_request_of_a_user_can_watch_the_database(rest: Rest) -> None:
     world = rest.world
-    context = context_for(world.caller_with_key(next(iter(world.view.users))), world)
+    context = restrict_context(world.caller_with_key(next(iter(world.view.users))), world)
     await world.store.commit((), [Put("watched/old", b"1")])
     before = world.engine.engine.revision
     await world.store.commit((), [Put("other", b"2"), Put("watched/new", b"3")])

@@ -17,7 +17,7 @@ from servers.rest_server import Rest, codes, rest_server
 from quorate.api.forwarding import ON_BEHALF_OF_HEADER, ROLE_HEADER
 from quorate.api.routes import EVENTS_PATH, METRICS_PATH, ROUTES, Route
 from quorate.control.execution.access import Caller, Role
-from quorate.control.execution.caller_context import context_for
+from quorate.control.execution.caller_context import restrict_context
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
@@ -224,7 +224,7 @@ async def test_forwarded_request_has_only_the_role_of_its_caller_and_never_gets_
 @pytest.mark.parametrize("role", [Role.OPERATOR, Role.ADMINISTRATOR])
 async def test_only_an_administrator_gives_code_or_values_to_a_type(rest: Rest, role: Role) -> None:
     types = rest.world.types = TypesInMemory()
-    limited = context_for(Caller(name="ben", role=role), rest.world).types
+    limited = restrict_context(Caller(name="ben", role=role), rest.world).types
     answer = limited.read_code("with_code", "print()")
     assert limited.violation("with_values", "site", {}) is None
     assert types.loaded == ({"with_code", "with_values"} if role is Role.ADMINISTRATOR else set())

@@ -22,7 +22,7 @@ from quorate.api.routes import SIGN_IN_PATH
 from quorate.api.sign_in import ATTEMPTS_BEFORE_BACKOFF, FAILED_ATTEMPT_TTL_S, MAX_SIGN_IN_BACKOFF_S, SignInBackoff
 from quorate.control.backup.backup import take_backup
 from quorate.control.cluster import sessions
-from quorate.control.cluster.sessions import MAX_SESSIONS
+from quorate.control.cluster.sessions import MAX_SESSIONS_PER_USER
 from quorate.control.execution import executor
 from quorate.model import keys
 from quorate.model.base import replace
@@ -242,10 +242,10 @@ async def _root_session(console: Console) -> str:
 async def test_further_session_ends_the_oldest_of_its_person_and_hides_no_other_sign_in(console: Console) -> None:
     await console.set_password("ann")
     ann, made = await console.session(name="ann", password=PASSWORD), list[str]()
-    for _ in range(MAX_SESSIONS + 1):
+    for _ in range(MAX_SESSIONS_PER_USER + 1):
         console.world.now_s += 1
         made.append(await _root_session(console))
-    assert len(console.world.view.sessions) == MAX_SESSIONS + 1
+    assert len(console.world.view.sessions) == MAX_SESSIONS_PER_USER + 1
     assert [bool(await console.name_of(one)) for one in (ann, made[0], made[1])] == [True, False, True]
     await console.session(name="ann", password=PASSWORD, source="192.0.2.7")
     logged = [fields for _, event, fields in console.world.noted if event == "signed in"]
@@ -258,7 +258,7 @@ async def test_session_from_a_link_ends_with_its_certificate_or_its_node(console
     certificate = UserCertificate(name="bob", role="viewer", issued_at=world.wall_time(), expires_s=now_s + 100)
     await world.put((f"{keys.USER}ab", certificate))
     caller, code = world.caller_with_key("ab"), sessions.token_hash("code")
-    await run(world, lambda view, context: sessions.create_link(view, caller, 1, code, context))
+    await run(world, lambda view, context: sessions.create_sign_in_link(view, caller, 1, code, context))
     async with console.client(await console.session(code="code")) as http:
         bob = await console.session(code=(await http.post("/v1/sign-in-link")).json()["code"])
     root = await _root_session(console)

@@ -29,7 +29,7 @@ from quorate.api.listeners.identity import MAX_CONNECTIONS_PER_USER, TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.certificates import parse_certificate
 from quorate.client import NoConnection, open_cluster
-from quorate.control.cluster.users import MAX_CERTIFICATES
+from quorate.control.cluster.users import MAX_CERTIFICATES_PER_USER
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import decode, replace
@@ -172,13 +172,13 @@ async def test_person_has_only_so_many_certificates_that_one_change_can_revoke_t
     world = network.world
     await issue_client_certificate(world, network.root / "ann", "ann", "administrator")
     record = UserCertificate(name="Bob", role="viewer", issued_at="", expires_s=int(world.now_s) + 10)
-    await world.put(*((f"{keys.USER}{number}", record) for number in range(MAX_CERTIFICATES)))
+    await world.put(*((f"{keys.USER}{number}", record) for number in range(MAX_CERTIFICATES_PER_USER)))
     body = {"name": "bob", "role": "viewer", "certificate_request": pki.create_csr(pki.generate_key(), "bob").decode()}
     async with network.client(network.root / "ann") as http:
         assert "too_many_certificates" in (await http.post("/v1/users", json=body)).text
         world.now_s += 10
         assert (await http.post("/v1/users", json=body)).is_success, "it replaces one that has expired"
-        assert len(world.view.users) == MAX_CERTIFICATES + 1
+        assert len(world.view.users) == MAX_CERTIFICATES_PER_USER + 1
         assert (await http.post("/v1/users/bob/revoke")).is_success
     assert len(world.view.users) == 1
 

@@ -6,7 +6,7 @@ import json
 
 from in_memory.command_line import CommandLine
 
-from quorate.control.history.incident_notes import MAX_CHARACTERS, MAX_NOTES
+from quorate.control.history.incident_notes import MAX_NOTE_LENGTH, MAX_NOTES_PER_INCIDENT
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.monitoring.incident import Incident, IncidentNote
@@ -31,11 +31,11 @@ def test_note_is_shown_with_its_author_and_time_and_recorded_in_the_history(line
 
 
 def test_notes_are_limited_in_length_and_number(line: CommandLine) -> None:
-    notes = (IncidentNote(at="", author="ann", text="x"),) * (MAX_NOTES - 1)
+    notes = (IncidentNote(at="", author="ann", text="x"),) * (MAX_NOTES_PER_INCIDENT - 1)
     line.do(line.world.put((f"{keys.INCIDENT}55", replace(FIRST, notes=notes))))
-    for text in (" ", "x" * (MAX_CHARACTERS + 1)):
+    for text in (" ", "x" * (MAX_NOTE_LENGTH + 1)):
         assert "[note_length at text]" in line.run("incident", "note", "55", text, status=2)
-    line.run("incident", "note", "last", "x" * MAX_CHARACTERS)
+    line.run("incident", "note", "last", "x" * MAX_NOTE_LENGTH)
     assert "[too_many_notes at incident]" in line.run("incident", "note", "55", "one more", status=2)
     assert "[incident_unknown at incident]" in line.run("incident", "note", "56", "nothing", status=2)
-    assert len(line.world.view.incidents["55"].record.notes) == MAX_NOTES
+    assert len(line.world.view.incidents["55"].record.notes) == MAX_NOTES_PER_INCIDENT

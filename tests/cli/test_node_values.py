@@ -7,7 +7,7 @@ from pathlib import Path
 
 from in_memory.command_line import CommandLine
 
-from quorate.control.queries.can_run import build_preflight, show_preflight
+from quorate.control.queries.can_run import build_preflight_request, merge_preflight_results
 from quorate.core.membership.node_deletion import cleanup_writes
 from quorate.model.base import decode
 from quorate.model.records import Put
@@ -86,12 +86,12 @@ def test_eviction_deletes_the_values_of_the_node(line: CommandLine) -> None:
 def test_finding_of_a_node_names_its_own_value(line: CommandLine) -> None:
     values = {"script": "/a", "script@NODE2": "/b", "user": "root"}
     request = CanRunRequest(type="generic_script", properties={**values})
-    question, asked = build_preflight(line.world, request)
+    question, asked = build_preflight_request(line.world, request)
     scripts = {node.node: values_on(question.properties, node.name)["script"] for node in asked}
     answers = {
         node: PreflightResult(checks=(NodeCheck(code="found", words=f"{script} is installed", passed=script == "/a"),))
         for node, script in scripts.items()
     }
-    assert [one.what for one in show_preflight(line.world, request, question, answers).checks] == [
+    assert [one.what for one in merge_preflight_results(line.world, request, question, answers).checks] == [
         "/b is not installed on node2"
     ]

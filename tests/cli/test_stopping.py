@@ -53,7 +53,7 @@ def test_wait_does_not_report_success_from_a_replica_without_the_change(
     line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In the old replica the desired state is still offline, so the group seems to be in its desired state."""
-    monkeypatch.setattr("quorate.control.execution.executor.CATCH_UP_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("quorate.control.execution.executor.CACHE_CATCH_UP_TIMEOUT_S", 0.01)
     line.run("group", "create", "web")
     words = ("--group", "web", "--type", "generic_application", "--set", "command_line=x", "--set", "user=root")
     line.run("resource", "create", "site", *words)

@@ -12,7 +12,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.cli.main import main
 from quorate.control.execution.executor import execute_with_snapshot, new_change_context
-from quorate.control.nodes.join import check_token, enroll, token_key
+from quorate.control.nodes.join import check_token, enroll_node, token_key
 from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.cluster.enrolment import EnrolmentRequest, TokenRecord
@@ -139,7 +139,7 @@ def test_repeated_request_to_join_gets_no_keys_that_were_made_after_the_token(li
         joining = execute_with_snapshot(
             world,
             (key,),
-            lambda view, read, context: enroll(view, request, read.get(key), "a-hash", context),
+            lambda view, read, context: enroll_node(view, request, read.get(key), "a-hash", context),
             new_change_context(world, "machine", "join"),
         )
         return line.do(joining).node.node

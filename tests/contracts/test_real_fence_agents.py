@@ -13,7 +13,7 @@ from in_memory.node_in_memory import NodeInMemory
 from servers.redfish import Controller, running_controller
 
 from quorate.adapters.fencing import FenceAgentRunner
-from quorate.control.cluster.fence_devices import check_device, create_device
+from quorate.control.cluster.fence_devices import create_device, run_device_test
 from quorate.core.fencing.targets import agent_parameters
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.ports.fencing import AgentResult
@@ -42,7 +42,7 @@ async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[s
     world.agents = AGENTS  # type: ignore[assignment]
     device = NewFenceDevice(name="device", agent="fence_dummy", plugs=plugs, parameters=parameters, timeout_s=TIMEOUT_S)
     await run(world, lambda view, change_context: create_device(view, device, True, change_context))
-    return await check_device(world, "device")
+    return await run_device_test(world, "device")
 
 
 async def test_real_agent_switches_a_machine_off_and_reports_that_with_status_2(controller: Controller) -> None:

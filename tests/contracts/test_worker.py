@@ -18,7 +18,7 @@ from loop_clock import leap
 from servers.rest_server import SITE, rest_server
 
 from quorate.adapters.worker.process import JOB_CANCEL_GRACE_S, WORKER_IDLE_TIMEOUT_S, WorkerLimits, WorkerProcess
-from quorate.control.execution.access import UNKNOWN_CALLER, Role, require_role
+from quorate.control.execution.access import ANONYMOUS_CALLER, Role, require_role
 from quorate.model.problems import Refused
 from quorate.ports.worker import Worker, by_reference
 from quorate.runtime.threads import cpu_account
@@ -67,7 +67,7 @@ async def test_job_gets_copies_and_references_and_passes_errors_on(process: Work
     with pytest.raises(asyncio.QueueEmpty):
         await worker.run(methodcaller("get_nowait"), by_reference(queue))
     with pytest.raises(Refused) as refused:
-        await worker.run(require_role, UNKNOWN_CALLER, Role.VIEWER)
+        await worker.run(require_role, ANONYMOUS_CALLER, Role.VIEWER)
     assert refused.value.problems[0].code == "certificate_unknown"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.control.queries.resource_types import version_problems
+from quorate.control.queries.resource_types import type_version_warnings
 from quorate.core.eligibility.missing_types import missing_type
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.resource import explain_resource
@@ -39,7 +39,7 @@ def test_different_versions_of_a_type_are_shown_but_do_not_prevent_a_move() -> N
     cluster.resource("r", "g", type="static_site")
     for node, version in ((1, "old"), (2, "new"), (3, "new")):
         cluster.put(keys.status(node, "types"), TypesStatus(versions={"static_site": version, "other": "same"}))
-    (problem,) = version_problems(cluster.view)
+    (problem,) = type_version_warnings(cluster.view)
     assert (problem.code, problem.where) == ("type_versions_differ", "type.static_site")
     assert "old on n1; new on n2, n3" in problem.what
     cluster.assigned(1, "g")
@@ -49,7 +49,7 @@ def test_different_versions_of_a_type_are_shown_but_do_not_prevent_a_move() -> N
     explained = explain_resource(cluster.view, cluster.view.resources["r"].record, DecisionTime(1000.0))
     assert "old on n1; new on n2, n3" in " ".join(explained.why_so)
     cluster.member(1, up=False)
-    assert version_problems(cluster.view) == [], "the report of a node that is down may be old"
+    assert type_version_warnings(cluster.view) == [], "the report of a node that is down may be old"
 
 
 def test_node_owns_no_group_of_a_registered_type_until_it_has_a_version() -> None:

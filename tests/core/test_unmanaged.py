@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.control.queries.blocked import unmanaged_problems
+from quorate.control.queries.blocked import unmanaged_server_problems
 from quorate.core.group_run.unmanaged import LeaseState, unmanaged_obstacle, vm_action
 from quorate.model import keys
 from quorate.model.cluster.versions import OWN_SOFTWARE
@@ -41,9 +41,9 @@ def test_rival_prevents_a_start_while_its_node_is_up(kind: str, is_rival: bool) 
     cluster, server = cluster_with(kind), UnmanagedServer(resource="r", what="it", command="kill", is_rival=is_rival)
     cluster.put(keys.status(2, "servers"), ServersStatus(incarnation="2.a", running={"r": server}))
     assert obstacle(cluster) == (("runs_unmanaged", 2) if is_rival else None)
-    assert [one.code for one in unmanaged_problems(cluster.view)] == ["unmanaged_server_runs"]
+    assert [one.code for one in unmanaged_server_problems(cluster.view)] == ["unmanaged_server_runs"]
     cluster.member(2, up=False)
-    assert (obstacle(cluster), unmanaged_problems(cluster.view)) == (None, [])
+    assert (obstacle(cluster), unmanaged_server_problems(cluster.view)) == (None, [])
 
 
 @pytest.mark.parametrize(

@@ -199,7 +199,7 @@ class GroupStage(Stage):
     def group_set(self, name: str, members: str, rest: str = "") -> Iterable[str]:
         request = GroupSetRequest(name=name, groups=tuple(members.split(",")))
         return self._asked(
-            lambda view, change_context: group_sets.create_set(view, request, change_context), own_id=name
+            lambda view, change_context: group_sets.create_group_set(view, request, change_context), own_id=name
         )
 
     # ---------------------------------------------------------------- when: what happens

@@ -15,7 +15,7 @@ from decisions.group_stage import GroupStage
 from decisions.replay import Verb
 from decisions.statements import Event, Truth
 from decisions.written_fields import seconds
-from quorate.control.execution.pagination import WHOLE_LIST
+from quorate.control.execution.pagination import UNPAGINATED_REQUEST
 from quorate.control.queries.explain import explain_group_view, explain_node_view, explain_resource_view
 from quorate.control.queries.incidents import list_incidents, show_incident
 from quorate.control.queries.stale_data import store_outage_problem
@@ -365,7 +365,7 @@ class ReaderStage(GroupStage):
         return _lines(queries[kind](self, name))
 
     def incidents(self) -> Iterable[str]:
-        return _lines(list_incidents(self, WHOLE_LIST, ""))
+        return _lines(list_incidents(self, UNPAGINATED_REQUEST, ""))
 
     def incident(self) -> Iterable[str]:
         return _lines(show_incident(self, "last"))

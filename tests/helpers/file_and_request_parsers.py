@@ -131,7 +131,7 @@ def ask(request: bytes) -> None:
 
 def resume_events(data: bytes) -> None:
     """Read the events after the event with this id."""
-    bus = EventBus("run", kept=2)
+    bus = EventBus("run", buffer_size=2)
     for _ in range(3):
         bus.publish("", ClusterEvent("group_created", "web"))
     bus.since(data.decode("latin-1"))

@@ -6,7 +6,7 @@ import pytest
 
 from decisions.reader_stage import ReaderStage
 from decisions.replay import replay
-from quorate.control.execution.pagination import WHOLE_LIST
+from quorate.control.execution.pagination import UNPAGINATED_REQUEST
 from quorate.control.local_time import format_at_time
 from quorate.control.queries.failures import MAX_EXPLAINED_GROUPS
 from quorate.control.queries.incidents import list_incidents
@@ -62,7 +62,7 @@ def test_time_has_a_day_and_a_year_only_if_they_are_not_the_present_ones() -> No
 
 def test_list_of_incidents_tells_which_ones_ended_without_recovery() -> None:
     stage = after("3 nodes", "group a on n3", "the power of n3 fails", "a-r breaks: no", "1 min pass")
-    assert [one.has_recovered for one in list_incidents(stage, WHOLE_LIST, "").incidents] == [False, True]
+    assert [one.has_recovered for one in list_incidents(stage, UNPAGINATED_REQUEST, "").incidents] == [False, True]
 
 
 def test_status_explains_only_the_first_of_very_many_groups_that_do_not_run() -> None:

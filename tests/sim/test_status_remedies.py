@@ -9,8 +9,8 @@ from simulator.options import Options
 from simulator.scenarios.scripts import leave
 from simulator.world import World
 
-from quorate.control.nodes.rebuild_member import member_older_problem
-from quorate.control.queries.stale_data import STALE_AFTER_S
+from quorate.control.nodes.rebuild_member import stale_member_data_error
+from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.timings import DEFAULT, WIDE, Timings
 from quorate.core.view.cluster_view import ClusterView
@@ -30,12 +30,12 @@ class Look:
         return loop.view if loop is not None else ClusterView()
 
     def cache_age_s(self) -> float:
-        return 0.0 if self.world.store.reached_by(self.node) else STALE_AFTER_S
+        return 0.0 if self.world.store.reached_by(self.node) else CACHE_STALE_AFTER_S
 
     def store_problems(self) -> tuple[Problem, ...]:
         if self.world.nodes[self.node].disk.runs or not self.cache_age_s():
             return ()
-        return (member_older_problem(f"node{self.node}", "its disk is older"),)
+        return (stale_member_data_error(f"node{self.node}", "its disk is older"),)
 
     def vote_change_blocker(self) -> str:
         return ""

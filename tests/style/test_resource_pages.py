@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import get_args
 
-from quorate.control.queries.failures import Flag
+from quorate.control.queries.failures import ResourceFlagName
 from quorate.model.common_properties import RESOURCE_PROPERTIES
 from quorate.model.resources.resource_type import NEVER_MS
 
@@ -28,4 +28,4 @@ def test_every_common_property_of_resources_is_documented_correctly() -> None:
 
 
 def test_every_flag_of_a_resource_is_documented() -> None:
-    assert [flag for flag in get_args(Flag) if f"| `{flag}` |" not in PAGE] == []
+    assert [flag for flag in get_args(ResourceFlagName) if f"| `{flag}` |" not in PAGE] == []

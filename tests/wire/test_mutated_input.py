@@ -31,9 +31,9 @@ from quorate.adapters.kernel import arp, ndp
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.scsi import commands as scsi
 from quorate.api.inputs import parse_body
-from quorate.control.backup.restore_checks import object_problems
+from quorate.control.backup.restore_checks import validate_backup_objects
 from quorate.control.backup.restore_selection import read_contents
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import unknown_name_error
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Peer, SuspendLimits
 from quorate.core.authority.timings import FAST
 from quorate.core.network.sessions import Envelope
@@ -123,7 +123,7 @@ def backup_of(objects: bytes) -> bytes:
 def read_backup(data: bytes) -> None:
     """Read an archive as `quorate cluster backup --check` does."""
     backup, problems = backup_archive.read_archive(data, "it"), list[Problem]()
-    problems += object_problems(backup, read_contents(backup, problems), InstalledTypes())
+    problems += validate_backup_objects(backup, read_contents(backup, problems), InstalledTypes())
     if problems:
         raise Refused(problems)
 
@@ -385,7 +385,7 @@ def test_suggestion_for_a_wrong_name_is_quick_among_30000_names() -> None:
     names = [f"customer-database-production-{number:05}" for number in range(30_000)]
     began_s = time.thread_time()
     assert (
-        unknown_name("group", "customer-database-prodution-04711", names, "name").remedy
+        unknown_name_error("group", "customer-database-prodution-04711", names, "name").remedy
         == f"did you mean {names[4711]}?"
     )
     assert time.thread_time() - began_s < TIMEOUT_S * slowdown()

@@ -49,20 +49,20 @@ from quorate.api.stream import change_stream, event_stream
 from quorate.api.text_views import check_text_list_size, render_text, requested_text_width
 from quorate.api.worker_jobs import RawRequest, encode_openapi_document, handle_read_request, preview_response
 from quorate.control.events.stream import EventContext
-from quorate.control.execution.access import UNKNOWN_CALLER, Caller, Role, require_role
-from quorate.control.execution.caller_context import context_for
-from quorate.control.execution.executor import ChangeOutcomeUnknown, PreviewOnly, TemporarilyRefused
-from quorate.control.execution.lookup import find_node, require
-from quorate.control.execution.read_context import copy_context, not_formed_error
-from quorate.control.execution.resource_types import with_types_loaded
+from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, Role, require_role
+from quorate.control.execution.caller_context import restrict_context
+from quorate.control.execution.executor import ChangeOutcomeUnknown, DryRunResult, TemporarilyRefused
+from quorate.control.execution.lookup import find_node, find_or_refuse
+from quorate.control.execution.read_context import freeze_context, not_formed_error
+from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.control.execution.wait import (
     until_node_restarted,
     until_node_stopped,
     wait_for,
     wait_for_heartbeats_to_stop,
 )
-from quorate.control.execution.worker_context import worker_context, worker_of
-from quorate.control.queries.stale_data import STALE_AFTER_S
+from quorate.control.execution.worker_context import worker_context, worker_for_caller
+from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.catalogue import http_status
@@ -124,8 +124,8 @@ def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
 
 def authenticated_caller(request: Request) -> Caller:
     """Return the caller that the server authenticated when the connection was opened."""
-    caller = request.scope.get("state", {}).get("caller", UNKNOWN_CALLER)
-    return caller if isinstance(caller, Caller) else UNKNOWN_CALLER
+    caller = request.scope.get("state", {}).get("caller", ANONYMOUS_CALLER)
+    return caller if isinstance(caller, Caller) else ANONYMOUS_CALLER
 
 
 def _make_endpoint(
@@ -149,7 +149,7 @@ def _make_endpoint(
             await request.state.share.wait_for_turn()
         if route.runs_in_worker(caller.role, request.query_params):
             return await _respond_in_worker(context, route, request, data, text_width)
-        limited, query_node = context_for(caller, context), _node_querier(forwarder, caller)
+        limited, query_node = restrict_context(caller, context), _node_querier(forwarder, caller)
         checks_preview = bool(request.query_params.get("if_preview")) and not is_preview
         if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
             if checks_preview:  # the target node does not know which preview the caller saw
@@ -178,10 +178,10 @@ def _make_endpoint(
         try:
             async with _limit_joins(request, route, join_slots):
                 one_change = route.handler in SINGLE_CHANGE_HANDLERS and not checks_preview
-                result = await with_types_loaded(
+                result = await retry_with_types_loaded(
                     limited.types, lambda: call.run_idempotently(handler, makes_one_change=one_change)
                 )
-        except PreviewOnly as previewed:
+        except DryRunResult as previewed:
             result = await _compute_preview(call, route, previewed)
         context.note("trace", "request", method=request.method, path=request.scope["path"], author=call.author)
         if text_width is not None:
@@ -222,12 +222,12 @@ def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
         return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
     if route.path == COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
         return context.workers["plans"]
-    return worker_of(caller, context)
+    return worker_for_caller(caller, context)
 
 
 def _mark_stale(context: EventContext, response: Response) -> Response:
     """Add a header with the age of the cache if this node cannot reach the cluster database."""
-    if (age_s := context.cache_age_s()) >= STALE_AFTER_S:
+    if (age_s := context.cache_age_s()) >= CACHE_STALE_AFTER_S:
         response.headers["quorate-outdated-s"] = f"{age_s:.0f}"
     return response
 
@@ -255,7 +255,7 @@ async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> 
     """Raise Refused if the change's effects now differ from the dry run whose digest is in `if_preview`."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
-    except PreviewOnly as previewed:
+    except DryRunResult as previewed:
         try:
             async with asyncio.timeout(PREVIEW_CHECK_TIMEOUT_S):
                 now = (await _compute_preview(call, route, previewed)).preview
@@ -266,8 +266,8 @@ async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> 
     raise Refused([error("preview_outdated", where="if_preview")])
 
 
-async def _compute_preview(call: ApiCall[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
-    current, index = copy_context(call.context), ROUTES.index(route)
+async def _compute_preview(call: ApiCall[Any], route: Route, seen: DryRunResult) -> ChangeResponse:
+    current, index = freeze_context(call.context), ROUTES.index(route)
     return await call.worker.run(
         preview_response, current, index, seen.result, seen.changed_view, has_changes=seen.has_changes
     )
@@ -295,7 +295,7 @@ async def _forward_to_node(
 
     Raises Refused if the cluster has no such node.
     """
-    node = require(find_node, context.view, request.path_params["name"])
+    node = find_or_refuse(find_node, context.view, request.path_params["name"])
     if node.node == context.node:
         return None
     wait_s = parse_seconds_parameter(request.query_params.get("wait_s"), "wait_s")
@@ -351,7 +351,9 @@ def _metrics_endpoint(context: EventContext) -> Endpoint:
 
 def _openapi_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        return _json_response(await worker_of(authenticated_caller(request), context).run(encode_openapi_document), 200)
+        return _json_response(
+            await worker_for_caller(authenticated_caller(request), context).run(encode_openapi_document), 200
+        )
 
     return endpoint
 

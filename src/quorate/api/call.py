@@ -14,19 +14,19 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import (
     CommittedChange,
-    PreviewOnly,
+    DryRunResult,
     TemporarilyRefused,
+    commit_command,
     new_change_context,
-    start_change,
 )
-from quorate.control.execution.idempotency import check_new_change_id, find_committed_change, is_recent
+from quorate.control.execution.idempotency import check_new_change_id, find_committed_change, is_recent_change_id
 from quorate.control.execution.lookup import parse_uint
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import unknown_name_error
 from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.read_context import ReadContext, run_in_thread
-from quorate.control.execution.steady_start import wait_for_new_checks, wait_until_steady
-from quorate.control.execution.wait import Condition, Outcome, wait_for
-from quorate.control.execution.worker_context import worker_of
+from quorate.control.execution.steady_start import wait_for_new_health_checks, wait_until_stable
+from quorate.control.execution.wait import WaitCondition, WaitOutcome, wait_for
+from quorate.control.execution.worker_context import worker_for_caller
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -36,7 +36,7 @@ from quorate.schema.changes import ChangeResponse
 
 InputT = TypeVar("I", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
-ConditionFactory = Callable[[ClusterView, ChangeResult], Condition]
+ConditionFactory = Callable[[ClusterView, ChangeResult], WaitCondition]
 """Returns the condition that is met when a change has taken effect."""
 
 
@@ -52,7 +52,7 @@ class NoInput(Value, frozen=True, kw_only=True):
     """The input type of a route without a request body."""
 
 
-def until_committed(view: ClusterView, done: ChangeResult) -> Condition:
+def until_committed(view: ClusterView, done: ChangeResult) -> WaitCondition:
     """Return a wait condition that is already met, for changes that take effect when they are committed."""
     del view, done
     return lambda view: "done"  # noqa: ARG005
@@ -62,7 +62,9 @@ def changed_node_number(view: ClusterView, done: ChangeResult) -> int:
     """Return the number of the node that a change concerns. Raises Refused if `done.id` is not a number."""
     number = parse_uint(done.id)
     if number is None:
-        raise Refused([unknown_name("node", done.id, [known.record.name for known in view.nodes.values()], "follow")])
+        raise Refused(
+            [unknown_name_error("node", done.id, [known.record.name for known in view.nodes.values()], "follow")]
+        )
     return number
 
 
@@ -94,7 +96,7 @@ class ApiCall(LocalValue, Generic[InputT]):
     @property
     def worker(self) -> Worker:
         """Return the worker process for the caller's role."""
-        return worker_of(self.caller, self.context)
+        return worker_for_caller(self.caller, self.context)
 
     @property
     def wait_s(self) -> float | None:
@@ -138,7 +140,7 @@ class ApiCall(LocalValue, Generic[InputT]):
             if follow is not None:
                 raise Refused([error("change_id_form", where="change_id", id=quoted(""))])
             return await handler(self)
-        looks_first = not makes_one_change or follow is not None or not is_recent(self.context, change_id)
+        looks_first = not makes_one_change or follow is not None or not is_recent_change_id(self.context, change_id)
         committed = await self._find_committed(handler, change_id) if looks_first else None
         if committed is None and follow is not None:
             committed = CommittedChange(ChangeResult(id=follow, name=follow, changed=False), 0)
@@ -166,7 +168,7 @@ class ApiCall(LocalValue, Generic[InputT]):
         try:
             return await find_committed_change(self.context, change_id, self.author)
         except TemporarilyRefused:
-            with contextlib.suppress(PreviewOnly):
+            with contextlib.suppress(DryRunResult):
                 await handler(replace(self, query={**self.query, "preview": "true"}))
             raise
 
@@ -182,7 +184,7 @@ class ApiCall(LocalValue, Generic[InputT]):
         began_s = context.wall_time_s()
         change_context = self.change_context()
         committed, change_id = self.committed, self.query.get("change_id", "")
-        begun = committed or await start_change(context, command, change_context)
+        begun = committed or await commit_command(context, command, change_context)
         if change_id and committed is None and (begun.existed or not begun.result.changed):
             committed = await find_committed_change(context, change_id, self.author)
             begun = committed or begun
@@ -191,14 +193,14 @@ class ApiCall(LocalValue, Generic[InputT]):
             context.note("info", "change", operation=change_context.audit_id, author=self.author, object=done.name)
         if self.on_committed is not None:
             self.on_committed()
-        outcome: Outcome | str = "accepted"
+        outcome: WaitOutcome | str = "accepted"
         warnings = done.warnings
         if wait_s is not None and until is not None:
             condition = _lazy_condition(until, done)
             if steady:
-                outcome = await wait_until_steady(context, done.id, condition, wait_s, begun.revision)
+                outcome = await wait_until_stable(context, done.id, condition, wait_s, begun.revision)
                 if outcome == "done":
-                    warnings += tuple(await wait_for_new_checks(context, done.id, wait_s, until_passed=True))
+                    warnings += tuple(await wait_for_new_health_checks(context, done.id, wait_s, until_passed=True))
             else:
                 outcome = await wait_for(context, condition, wait_s, begun.revision)
         problems = failure_reasons(context, done, began_s) if outcome == "failed" else ()
@@ -214,11 +216,11 @@ class ApiCall(LocalValue, Generic[InputT]):
         )
 
 
-def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> Condition:
+def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitCondition:
     """Return a wait condition that is built on first use, when the cache contains the committed change."""
-    found: list[Condition] = []
+    found: list[WaitCondition] = []
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         if not found:
             found.append(until(view, done))
         return found[0](view)

@@ -10,7 +10,7 @@ from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import is_in_desired_state
 from quorate.control.execution.lookup import parse_uint
-from quorate.control.groups.replicas import replica_request_problem, requested_node
+from quorate.control.groups.replicas import replica_request_node, replica_request_problem
 from quorate.control.queries.explain import decision_time_now
 from quorate.core.drills import drill_sentence
 from quorate.core.explain.group import explain_group
@@ -48,7 +48,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     group = _group_of(view, done)
     if group not in view.groups:
         return (error("deleted_meanwhile", name=done.name),)
-    if requested_node(view, done):
+    if replica_request_node(view, done):
         return (replica_request_problem(view, done, context.wall_time_s()),)
     found = explain_group(view, group, decision_time_now(context))
     if found.running and (is_clone_instance(group) or view.groups[group].record.is_cloned):
@@ -73,7 +73,7 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
     group = _group_of(view, done)
     if group not in view.groups or not wants_online(view.intent(group)):
         return ()
-    if requested_node(view, done):
+    if replica_request_node(view, done):
         return (replica_request_problem(view, done, context.wall_time_s()),)
     found = explain_group(view, group, decision_time_now(context))
     reason = "; ".join(
@@ -112,7 +112,7 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
     if intent.eviction is None and not intent.drain:
         return (error("drain_cancelled", where=done.name, node=done.name),)
     found = [_unmovable_group_problem(view, group, node) for group in unmovable_groups(view, node)]
-    for instance in filter(is_clone_instance, wait.groups_of(view, node)):
+    for instance in filter(is_clone_instance, wait.groups_owned_by(view, node)):
         found += failure_reasons(context, ChangeResult(id=instance, name=view.group_name(instance)), 0.0)
     if intent.eviction and (obstacle := vote_obstacle(view, node)):
         steps = steps_before_vote_removal(view, context.wall_time_s(), node)

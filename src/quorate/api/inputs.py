@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 import msgspec
 
 from quorate.control.execution.lookup import parse_uint
-from quorate.control.execution.names import unknown_input
+from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.model.base import DECODING_ERRORS, Value, prepare_type
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
@@ -91,7 +91,7 @@ def _fields_of(kind: type[Value]) -> Mapping[str, msgspec.structs.FieldInfo]:
 
 def _unknown_field(found: str | _UnknownField, fields: Collection[str]) -> Problem:
     where, name, known = found if isinstance(found, _UnknownField) else (found, found, fields)
-    return unknown_input("field", name, known, where)
+    return unknown_value_error("field", name, known, where)
 
 
 class _UnknownField(NamedTuple):

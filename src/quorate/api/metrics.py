@@ -11,7 +11,7 @@ from prometheus_client.registry import Collector
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import ReadContext, run_in_thread
-from quorate.control.queries.cluster_metrics import cluster_metrics, exports_cluster_metrics
+from quorate.control.queries.cluster_metrics import cluster_metrics, should_export_cluster_metrics
 from quorate.control.queries.node_metrics import node_metrics
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
@@ -30,7 +30,7 @@ class _Collected(Collector):
 
 async def render_metrics(context: Context) -> bytes:
     """Return all metrics of this node. Rendered in a thread, because a large cluster has thousands of lines."""
-    own, with_cluster, report = list(node_metrics(context)), exports_cluster_metrics(context), context.report()
+    own, with_cluster, report = list(node_metrics(context)), should_export_cluster_metrics(context), context.report()
     has_lease = report is None or report.lease_until > boot_time_s()
     heard = frozenset({context.node, *(one.peer.node for one in report.heard if not one.silent)} if report else ())
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from quorate.api.inputs import parse_flag_parameter, parse_limit_parameter, parse_seconds_parameter
-from quorate.control.execution.names import unknown_input
+from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.control.history.past_changes import DEFAULT_PAGE_SIZE
 from quorate.control.queries.availability import MONTH_PATTERN
@@ -106,7 +106,7 @@ def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
     """
     problems = limited_problems(
         [name for name in given if name not in known],
-        lambda name: unknown_input("parameter", name, known, name),
+        lambda name: unknown_value_error("parameter", name, known, name),
     )
     for name in (name for name in given if name in known):
         try:
@@ -130,6 +130,6 @@ def _check_value(name: str, value: str) -> None:
         case _ if name == "change_id" and change_id_time_s(value) is None:
             raise Refused([error("change_id_form", where=name, id=quoted(value))])
         case _ if name == "kind" and value not in CLASSES:
-            raise Refused([unknown_input("class", value, CLASSES, name)])
+            raise Refused([unknown_value_error("class", value, CLASSES, name)])
         case _:
             pass

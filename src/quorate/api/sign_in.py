@@ -70,7 +70,7 @@ class SessionManager:
         own, now_s = _session_token_hash(request), self._context.wall_time_s()
         view = self._context.view
         known = view.sessions.get(own)
-        user = sessions.caller_of_session(view, known.record if known else self._local_sessions.get(own), now_s)
+        user = sessions.authenticate_session(view, known.record if known else self._local_sessions.get(own), now_s)
         if (
             user is not None
             and known is not None
@@ -94,11 +94,13 @@ class SessionManager:
         if request.code:
             code = sessions.token_hash(request.code)
             if request.only_look:
-                link = sessions.valid_link(self._context.view, code, self._context.wall_time_s()).record
+                link = sessions.find_valid_sign_in_link(self._context.view, code, self._context.wall_time_s()).record
                 return SignInResponse(session="", name=link.name, role=link.role, ends_s=link.until_s)
             begun = await execute(
                 self._context,
-                lambda view, change_context: sessions.redeem_link(view, code, own, request.source, change_context),
+                lambda view, change_context: sessions.redeem_sign_in_link(
+                    view, code, own, request.source, change_context
+                ),
                 new_change_context(self._context, "", ""),
             )
             return self._report_sign_in(session, begun, "link")

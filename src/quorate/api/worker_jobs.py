@@ -13,12 +13,12 @@ from quorate.api.openapi.document import build_openapi_document
 from quorate.api.routes import ROUTES
 from quorate.api.text_views import render_text
 from quorate.control.execution.access import Caller
-from quorate.control.execution.caller_context import context_for
+from quorate.control.execution.caller_context import restrict_context
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import PreviewOnly
+from quorate.control.execution.executor import DryRunResult
 from quorate.control.execution.read_context import ReadContext
-from quorate.control.queries.forecast import preview_of
+from quorate.control.queries.forecast import preview_change
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, encode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -54,10 +54,10 @@ def handle_read_request(context: Context, request: RawRequest) -> bytes:
 async def _handle(context: Context, request: RawRequest) -> Value:
     route, caller = ROUTES[request.route], request.caller
     body = parse_body(request.body, route.input_type)
-    call = ApiCall(context_for(caller, context), caller, request.path, request.query, body, _query_unsupported)
+    call = ApiCall(restrict_context(caller, context), caller, request.path, request.query, body, _query_unsupported)
     try:
         return await call.run_idempotently(route.handler)
-    except PreviewOnly as seen:
+    except DryRunResult as seen:
         return preview_response(context, request.route, seen.result, seen.changed_view, has_changes=seen.has_changes)
 
 
@@ -73,7 +73,7 @@ def preview_response(
     route = ROUTES[route_index]
     parts = [part for part in route.path.split("/")[2:] if not part.startswith("{")]
     verb = parts[-1].replace("-", " ") if len(parts) > 1 else _VERBS.get(route.method, route.method)
-    found = preview_of(context, changed_view, f"{verb} {done.name}", has_changes=has_changes)
+    found = preview_change(context, changed_view, f"{verb} {done.name}", has_changes=has_changes)
     found = replace(found, digest=_digest(found))
     return ChangeResponse(
         id=done.id,

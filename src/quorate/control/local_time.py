@@ -17,10 +17,10 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 
-NO_TIMES: Final[Mapping[int, float]] = MappingProxyType({})
+NO_NODE_TIMESTAMPS: Final[Mapping[int, float]] = MappingProxyType({})
 
 
-def zone_of(name: str) -> tzinfo | None:
+def load_time_zone(name: str) -> tzinfo | None:
     """Return the time zone with this name, or None (meaning the system's zone) if the name is empty or unknown."""
     try:
         return ZoneInfo(name) if name else None
@@ -29,10 +29,13 @@ def zone_of(name: str) -> tzinfo | None:
 
 
 def decision_time_at(
-    view: ClusterView, wall_s: float, up_since_s: Mapping[int, float], joining_since_s: Mapping[int, float] = NO_TIMES
+    view: ClusterView,
+    wall_s: float,
+    up_since_s: Mapping[int, float],
+    joining_since_s: Mapping[int, float] = NO_NODE_TIMESTAMPS,
 ) -> DecisionTime:
     """Build the time inputs of placement decisions, such as the local hour, for the Unix time `wall_s`."""
-    zone = zone_of(view.cluster_spec.time_zone)
+    zone = load_time_zone(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)
     when = partial(format_at_time, view, wall_s)
@@ -46,19 +49,19 @@ def format_at_time(view: ClusterView, wall_s: float, at_s: float) -> str:
     """
     if not at_s:
         return ""
-    zone = zone_of(view.cluster_spec.time_zone)
+    zone = load_time_zone(view.cluster_spec.time_zone)
     at, now = (datetime.fromtimestamp(one, UTC).astimezone(zone) for one in (at_s, wall_s))
     year = f" {at.year}" if at.year != now.year else ""
     day = f" on {at.day} {at:%b}{year}" if at.date() != now.date() else ""
     return f"{day} at {at:%H:%M:%S}" if at_s > wall_s else f"{day} at {at:%H:%M}"
 
 
-def format_moment(view: ClusterView, wall_s: float, at_s: float) -> str:
+def format_local_time(view: ClusterView, wall_s: float, at_s: float) -> str:
     """Format `at_s` in the cluster's time zone as "22:07" or "3 May at 22:07". `wall_s` is the current time."""
     return format_at_time(view, wall_s, at_s)[len(" at ") :]
 
 
-def month_at(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:
+def month_and_end_at(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:
     """Return the month at a Unix time, such as 2026-12, and the Unix time at which it ends."""
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     return f"{local.year}-{local.month:02}", _month_begins_s(zone, local.year, local.month + 1)

@@ -19,7 +19,7 @@ from quorate.control.backup.restore import restore
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.group import create_group, delete_group, start_group, stop_group
-from quorate.control.groups.group_sets import change_set, create_set, delete_set
+from quorate.control.groups.group_sets import change_group_set, create_group_set, delete_group_set
 from quorate.control.groups.resource_definition import change_resource
 from quorate.model import keys
 from quorate.model.backup.archive import BackupEntry
@@ -102,11 +102,11 @@ async def test_restore_reverses_every_change_of_the_configuration_since_the_back
     await make(world, "mail")
     for name in ("tier", "rest"):
         one = GroupSetRequest(name=name, groups=("web" if name == "tier" else "mail",))
-        await run(world, lambda v, o, one=one: create_set(v, one, o))  # type: ignore[misc]
+        await run(world, lambda v, o, one=one: create_group_set(v, one, o))  # type: ignore[misc]
     before, archive = await configuration(world), await kept(world)
-    await run(world, lambda v, o: delete_set(v, "rest", o))
-    await run(world, lambda v, o: change_set(v, "tier", GroupSetRequest(startup_delay_s=1), o))
-    await run(world, lambda v, o: create_set(v, GroupSetRequest(name="new"), o))
+    await run(world, lambda v, o: delete_group_set(v, "rest", o))
+    await run(world, lambda v, o: change_group_set(v, "tier", GroupSetRequest(startup_delay_s=1), o))
+    await run(world, lambda v, o: create_group_set(v, GroupSetRequest(name="new"), o))
     await run(world, lambda v, o: delete_group(v, "mail", o, with_resources=True))
     await make(world, "News")
     request = ResourceChange(properties={"command_line": "/bin/false"})
@@ -364,7 +364,7 @@ async def test_large_restore_is_written_in_several_transactions(world: NodeInMem
 async def test_restore_repairs_damaged_records(world: NodeInMemory, prefix: str, restarted: bool) -> None:
     """The status proposes a restore for damaged records. Every restore once failed, because of the unread revision."""
     await make(world, "web")
-    await run(world, lambda v, o: create_set(v, GroupSetRequest(name="tier", groups=("web",)), o))
+    await run(world, lambda v, o: create_group_set(v, GroupSetRequest(name="tier", groups=("web",)), o))
     await save_a_file(world, "web-app")
     before, archive = await configuration(world), await kept(world)
     (key,) = (key for key in before if key.startswith(prefix))

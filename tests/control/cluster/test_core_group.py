@@ -9,8 +9,8 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.adapters import pki
 from quorate.control.cluster import certificate
 from quorate.control.cluster.properties import change_cluster, rename_cluster
-from quorate.control.cluster.replace_keys import replace_keys
-from quorate.control.cluster.users import endpoints, server_key_hashes
+from quorate.control.cluster.replace_keys import start_key_rotation
+from quorate.control.cluster.users import api_endpoint_urls, server_key_hashes
 from quorate.control.groups import group_sets
 from quorate.control.nodes.evict import evict_node
 from quorate.control.queries.status import cluster_status
@@ -53,7 +53,7 @@ async def test_cluster_gets_its_address_in_a_core_group_that_should_be_online(wo
     assert world.view.intent(CORE_GROUP).persistent_state
     assert world.view.cluster_spec.description == "ours"
     assert shown_address(world) == cluster_status(world).address == "127.0.1.100"
-    assert endpoints(world.view)[0] == "https://127.0.1.100:7400"
+    assert api_endpoint_urls(world.view)[0] == "https://127.0.1.100:7400"
     assert not (await run(world, set_cluster(address="127.0.1.100"))).changed
 
 
@@ -103,7 +103,7 @@ async def test_no_group_and_no_group_set_can_wait_for_the_core_group(world: Node
     assert await refused(world, lambda v, c: group_sets.set_group_dependency(v, "web", waits, c)) == {
         "core_group_awaited"
     }
-    assert await refused(world, lambda v, c: group_sets.create_set(v, in_set, c)) == {"core_group_awaited"}
+    assert await refused(world, lambda v, c: group_sets.create_group_set(v, in_set, c)) == {"core_group_awaited"}
 
 
 @pytest.mark.conformance("CF-20")
@@ -125,9 +125,9 @@ async def test_dns_names_of_the_core_group_follow_the_name_of_the_cluster(world:
 
 async def made_certificate(world: NodeInMemory) -> None:
     """Make the certificate that the coordinator makes."""
-    names = certificate.certificate_names(world.view)
+    names = certificate.subject_alt_names(world.view)
     text, key = sign_for_cluster(world.signer._file_paths.pki, names)
-    record = certificate.certificate_record(world.view, text, key, world.secret_keys, "cluster", from_site=False)
+    record = certificate.build_certificate_record(world.view, text, key, world.secret_keys, "cluster", from_site=False)
     await world.put((keys.CLUSTER_CERTIFICATE, record))
 
 
@@ -149,9 +149,13 @@ async def test_certificate_is_renewed_for_a_new_address_before_its_end_and_after
     current = world.view.cluster_certificate
     assert current is not None
     assert current.record.public_key in server_key_hashes(world.view)
-    assert not certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_BEFORE_S - 1)
-    assert certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_BEFORE_S + 1)
-    await run(world, replace_keys)
+    assert not certificate.needs_new_certificate(
+        world.view, current.record.expires_s - certificate.RENEW_BEFORE_EXPIRY_S - 1
+    )
+    assert certificate.needs_new_certificate(
+        world.view, current.record.expires_s - certificate.RENEW_BEFORE_EXPIRY_S + 1
+    )
+    await run(world, start_key_rotation)
     assert not certificate.needs_new_certificate(world.view, now_s), "the shared keys are still being replaced"
     await world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
     assert certificate.needs_new_certificate(world.view, now_s)
@@ -166,7 +170,7 @@ async def test_certificate_of_the_site_stays_and_its_problems_are_reported(world
     assert [problem.code for problem in done.warnings] == ["site_certificate_names"]
     await run(world, given(world, "127.0.1.100"))
     assert not certificate.needs_new_certificate(world.view, world.wall_time_s())
-    assert certificate.certificate_problems(world.view, world.wall_time_s()) == []
+    assert certificate.custom_certificate_warnings(world.view, world.wall_time_s()) == []
     evicted = await run(world, lambda v, c: evict_node(v, "node3", EvictRequest(), c))
     assert "site_certificate_known" in [problem.code for problem in evicted.warnings]
     await world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))

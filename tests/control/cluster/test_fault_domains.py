@@ -17,7 +17,7 @@ from quorate.control.execution.executor import new_change_context
 from quorate.control.history.past_changes import read_history
 from quorate.control.history.revert import revert_change
 from quorate.control.nodes.properties import change_node
-from quorate.control.queries.forecast import forecast, preview_domain_loss
+from quorate.control.queries.forecast import forecast_failures, preview_domain_loss
 from quorate.model.base import decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
@@ -135,7 +135,7 @@ async def test_fault_domains_cannot_be_in_two_places_or_vanish_with_their_nodes(
 async def test_forecast_covers_the_loss_of_a_rack_with_several_nodes(world: NodeInMemory) -> None:
     for node, rack in ((1, "rack1"), (2, "rack1"), (3, "rack2")):
         await put_node(world, f"node{node}", fault_domain=[rack])
-    found = forecast(world)
+    found = forecast_failures(world)
     assert [(loss.kind, loss.lost, loss.keeps_majority) for loss in found.losses if loss.kind != "node"] == [
         ("rack", "rack1", False)
     ]

@@ -6,7 +6,13 @@ import pytest
 from in_memory.commands_run import Command, refused, run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.cluster.fence_devices import check_device, create_device, delete_device, list_devices, show_device
+from quorate.control.cluster.fence_devices import (
+    create_device,
+    delete_device,
+    list_devices,
+    run_device_test,
+    show_device,
+)
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.cluster.fencing import FenceAttempt, FenceHistory
@@ -94,15 +100,15 @@ async def test_fence_device_view_lists_past_calls_with_node_and_result(world: No
 async def test_fence_device_check_asks_for_the_state_of_every_plug_and_switches_nothing(world: NodeInMemory) -> None:
     await run(world, create(replace(GOOD, plugs={"node2": "6", "node3": "7"})))
     world.agents.plugs = {"6": True, "7": True}
-    assert (await check_device(world, "ipmi")).succeeded
+    assert (await run_device_test(world, "ipmi")).succeeded
     world.agents.plugs["7"] = False
-    assert not (await check_device(world, "ipmi")).succeeded, "node3 runs, so plug 7 is not its plug"
+    assert not (await run_device_test(world, "ipmi")).succeeded, "node3 runs, so plug 7 is not its plug"
     await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    found = await check_device(world, "ipmi")
+    found = await run_device_test(world, "ipmi")
     assert found.succeeded
     assert [(check.node, check.found) for check in found.checks] == [("", "answers"), ("node2", "on"), ("node3", "off")]
     assert {call["action"] for call in world.agents.calls} == {"monitor", "status"}
     assert world.agents.calls[1]["passwd"] == "hidden one"
     del world.agents.plugs["7"]
     world.agents.answers = [AgentResult(None, "there is no agent")]
-    assert not (await check_device(world, "ipmi")).succeeded
+    assert not (await run_device_test(world, "ipmi")).succeeded

@@ -17,8 +17,8 @@ from in_memory.task_context import GivenContext
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster.registered_types import register_type, unregister_type, until_type_distributed
-from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
-from quorate.control.execution.resource_types import NO_TYPES
+from quorate.control.execution.executor import DryRunResult, execute, new_change_context
+from quorate.control.execution.resource_types import EMPTY_TYPE_CATALOG
 from quorate.control.execution.wait import wait_for
 from quorate.control.groups.resource import delete_resource
 from quorate.control.queries.resource_types import list_types
@@ -187,7 +187,7 @@ async def test_new_version_is_refused_if_a_resource_cannot_use_it(cluster: NodeI
 
 async def test_previews_of_a_registration_and_of_a_restore_run_no_code(cluster: NodeInMemory, tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'ran')!r}, 'w')"
-    with pytest.raises(PreviewOnly):
+    with pytest.raises(DryRunResult):
         await execute(cluster, register(code), new_change_context(cluster, "ann", "", preview=True))
     await put_type(cluster, code)
     await put_resource(cluster)
@@ -270,8 +270,12 @@ def test_manifest_is_read_only_from_code_that_has_a_type_of_that_name() -> None:
 
 
 async def test_node_without_a_catalogue_knows_no_type_and_registers_none(cluster: NodeInMemory) -> None:
-    cluster.types = NO_TYPES
+    cluster.types = EMPTY_TYPE_CATALOG
     (problem,) = await problems_of(cluster, run(cluster, register(CODE)))
     assert "this node has no resource type own" in problem.what
-    assert (NO_TYPES.find("ip_address"), NO_TYPES.names(), NO_TYPES.search("")) == (None, (), ())
-    assert NO_TYPES.violation("ip_address", "address", {}) is None
+    assert (EMPTY_TYPE_CATALOG.find("ip_address"), EMPTY_TYPE_CATALOG.names(), EMPTY_TYPE_CATALOG.search("")) == (
+        None,
+        (),
+        (),
+    )
+    assert EMPTY_TYPE_CATALOG.violation("ip_address", "address", {}) is None

@@ -7,9 +7,9 @@ from in_memory.commands_run import problems_of, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.cluster.alert_receivers import create_receiver
-from quorate.control.cluster.properties import upgrade_level
+from quorate.control.cluster.properties import upgrade_functional_level
 from quorate.control.execution.change import ChangeResult
-from quorate.control.execution.executor import PreviewOnly, execute, execute_with_snapshot, new_change_context
+from quorate.control.execution.executor import DryRunResult, execute, execute_with_snapshot, new_change_context
 from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.queries.objects import show_node
@@ -32,7 +32,7 @@ async def _created_by_version_1_0(world: NodeInMemory) -> None:
 
 
 async def upgrade(world: NodeInMemory, *, preview: bool = False) -> ChangeResult:
-    return await execute(world, upgrade_level, new_change_context(world, "ann", "", preview=preview))
+    return await execute(world, upgrade_functional_level, new_change_context(world, "ann", "", preview=preview))
 
 
 async def refused(world: NodeInMemory) -> list[str]:
@@ -54,7 +54,7 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
     await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert await refused(world) == ["node.node3"]
     await world.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.b")))
-    with pytest.raises(PreviewOnly) as seen:
+    with pytest.raises(DryRunResult) as seen:
         await upgrade(world, preview=True)
     assert isinstance(seen.value.result, ChangeResult)
     assert [problem.code for problem in seen.value.result.warnings] == ["level_would_rise"]
@@ -119,7 +119,7 @@ async def test_machine_can_join_only_with_compatible_software(world: NodeInMemor
         return await execute_with_snapshot(
             world,
             (key,),
-            lambda v, snapshot, o: enrolment.enroll(v, request, snapshot.get(key), "hash", o),
+            lambda v, snapshot, o: enrolment.enroll_node(v, request, snapshot.get(key), "hash", o),
             new_change_context(world, "machine", "join"),
         )
 

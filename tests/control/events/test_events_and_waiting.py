@@ -147,7 +147,7 @@ async def test_membership_change_is_one_event_per_node_and_one_for_the_cluster(w
 
 @pytest.mark.conformance("EV-10")
 async def test_slow_reader_is_told_that_it_has_missed_events() -> None:
-    bus = EventBus("run", kept=3)
+    bus = EventBus("run", buffer_size=3)
     for number in range(5):
         bus.publish("", ClusterEvent("group_created", str(number)))
     first = await collect(bus, "run-1", 4)

@@ -416,7 +416,7 @@ async def test_command_reports_an_unreachable_database_and_an_unknown_outcome(
     world: NodeInMemory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(executor, "COMMIT_TIMEOUT_S", 0.2)
-    monkeypatch.setattr(executor, "UNAVAILABLE_RETRY_S", 0)
+    monkeypatch.setattr(executor, "STORE_RETRY_PERIOD_S", 0)
     world.store.inject(Fault.UNAVAILABLE)
     with pytest.raises(TemporarilyRefused) as caught:
         await make_group(world)
@@ -494,7 +494,7 @@ async def test_command_does_not_report_a_state_that_the_database_cannot_confirm(
     world: NodeInMemory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without a majority, `group start --wait` once reported a stopped group as online."""
-    monkeypatch.setattr(executor, "UNAVAILABLE_RETRY_S", 0)
+    monkeypatch.setattr(executor, "STORE_RETRY_PERIOD_S", 0)
     await running(world)
     assert not (await run(world, online(world))).changed
     world.store.inject(Fault.UNAVAILABLE)

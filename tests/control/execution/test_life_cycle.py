@@ -213,10 +213,10 @@ async def test_property_changes_are_reported_as_events_for_every_class_of_object
 @pytest.mark.conformance("PP-12")
 async def test_property_changes_of_group_sets_and_interfaces_are_reported_as_events(world: NodeInMemory) -> None:
     await world.put((keys.SPEC_NETWORK + "n1", NetworkSpec(id="n1", name="a", prefixes=("127.0.1.0/24",))))
-    await run(world, lambda v, o: group_sets.create_set(v, GroupSetRequest(name="tier"), o))
+    await run(world, lambda v, o: group_sets.create_group_set(v, GroupSetRequest(name="tier"), o))
     before = len(world.recent_events(1000))
     count, text = PropertyChange(properties={"startup_count": 1}), PropertyChange(properties={"description": "left"})
-    await run(world, lambda v, o: group_sets.change_set_properties(v, "tier", count, o))
+    await run(world, lambda v, o: group_sets.change_group_set_properties(v, "tier", count, o))
     await run(world, lambda v, o: networks.change_interface(v, "node1 - a", text, o))
     assert events_since(world, before) == [("set_changed", "tier"), ("network_property", "a")]
 

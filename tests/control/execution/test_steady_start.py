@@ -9,7 +9,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.execution import wait
-from quorate.control.execution.steady_start import RECENT_START_S, STEADY_S, wait_until_steady
+from quorate.control.execution.steady_start import RECENT_START_WINDOW_S, STABILITY_PERIOD_S, wait_until_stable
 from quorate.control.groups import group as groups
 from quorate.model import keys
 from quorate.model.resources.properties import PropertyValue
@@ -52,7 +52,7 @@ async def test_program_that_ends_soon_after_each_start_is_not_online(
 
     group = await should_be_online(world)
     await comes_online(world, world.now_s)
-    waiting = asyncio.create_task(wait_until_steady(world, group, wait.until_group_online(group), 30))
+    waiting = asyncio.create_task(wait_until_stable(world, group, wait.until_group_online(group), 30))
     for restart in range(1, 8):
         await asyncio.sleep(0.4)
         if restart_seen:
@@ -70,22 +70,22 @@ async def test_program_that_keeps_running_is_online_after_the_steady_time(world:
     group = await should_be_online(world)
     await comes_online(world, world.now_s)
     began_s = now_s()
-    assert await wait_until_steady(world, group, wait.until_group_online(group), 30) == "done"
-    assert now_s() - began_s == pytest.approx(STEADY_S, abs=0.1)
+    assert await wait_until_stable(world, group, wait.until_group_online(group), 30) == "done"
+    assert now_s() - began_s == pytest.approx(STABILITY_PERIOD_S, abs=0.1)
 
 
 async def test_wait_reports_pending_if_its_time_limit_ends_before_the_steady_time(world: NodeInMemory) -> None:
     group = await should_be_online(world)
     await comes_online(world, world.now_s)
-    assert await wait_until_steady(world, group, wait.until_group_online(group), STEADY_S / 2) == "pending"
+    assert await wait_until_stable(world, group, wait.until_group_online(group), STABILITY_PERIOD_S / 2) == "pending"
 
 
-@pytest.mark.parametrize(("type_name", "age_s"), [("ip_address", 0.0), ("generic_application", RECENT_START_S)])
+@pytest.mark.parametrize(("type_name", "age_s"), [("ip_address", 0.0), ("generic_application", RECENT_START_WINDOW_S)])
 async def test_address_or_long_running_program_is_reported_online_at_once(
     world: NodeInMemory, type_name: str, age_s: float
 ) -> None:
     group = await should_be_online(world, type_name)
     await comes_online(world, world.now_s - age_s)
     began_s = now_s()
-    assert await wait_until_steady(world, group, wait.until_group_online(group), 30) == "done"
-    assert now_s() - began_s < STEADY_S / 2
+    assert await wait_until_stable(world, group, wait.until_group_online(group), 30) == "done"
+    assert now_s() - began_s < STABILITY_PERIOD_S / 2

@@ -12,7 +12,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.control.execution.executor import new_change_context
 from quorate.control.groups import dependency_changes
 from quorate.control.groups import resource_definition as resource_writing
-from quorate.control.groups.dependency_changes import can_depend, show_dependencies, show_impact
+from quorate.control.groups.dependency_changes import check_new_dependency, show_dependencies, show_offline_impact
 from quorate.schema.dependencies import DependencyRequest, UnaffectedResource
 from quorate.schema.resources import ResourceChange
 
@@ -79,7 +79,7 @@ async def test_can_depend_reports_if_a_dependency_is_possible_and_changes_nothin
     change_context = new_change_context(world, "ann", "")
 
     def ask(name: str, on: str) -> tuple[bool, list[str]]:
-        found = can_depend(world.view, name, on, change_context)
+        found = check_new_dependency(world.view, name, on, change_context)
         return found.possible, [problem.code for problem in found.problems]
 
     assert ask("addr", "d1") == (True, [])
@@ -105,15 +105,17 @@ async def test_dependency_view_lists_only_direct_dependencies_by_name_and_by_id(
 
 
 async def test_impact_of_a_failure_excludes_resources_that_have_an_online_alternative(world: NodeInMemory) -> None:
-    assert show_impact(world, "d1").assumed
+    assert show_offline_impact(world, "d1").assumed
     await world.assign("web", 1)
     await world.report_states("web", dict.fromkeys(("d1", "d2", "addr", "db", "site"), "online"))
-    found = show_impact(world, "d1")
+    found = show_offline_impact(world, "d1")
     assert (found.assumed, found.goes_offline) == (False, ())
     assert found.unaffected == (UnaffectedResource(resource="db", by=("d2",)),)
     await world.report_states(
         "web", {"d1": "online", "d2": "failed", "addr": "online", "db": "online", "site": "online"}
     )
-    assert show_impact(world, "d1").goes_offline == ("site", "db"), "the last alternative takes both, dependents first"
-    assert show_impact(world, "addr").goes_offline == ("site",)
-    assert show_impact(world, "site").goes_offline == ()
+    assert show_offline_impact(world, "d1").goes_offline == ("site", "db"), (
+        "the last alternative takes both, dependents first"
+    )
+    assert show_offline_impact(world, "addr").goes_offline == ("site",)
+    assert show_offline_impact(world, "site").goes_offline == ()

@@ -47,7 +47,7 @@ def cancel(view: ClusterView, change_context: ChangeContext) -> Transaction[Chan
 
 async def make_set(world: NodeInMemory, name: str, **request: object) -> ChangeResult:
     made = GroupSetRequest(name=name, **request)  # type: ignore[arg-type]
-    return await run(world, lambda v, o: group_sets.create_set(v, made, o))
+    return await run(world, lambda v, o: group_sets.create_group_set(v, made, o))
 
 
 def depend(group: str, expression: str) -> Command:
@@ -101,17 +101,17 @@ def _paused() -> Value:
 
 async def test_group_set_can_be_changed_and_deleted_only_if_no_group_depends_on_it(world: NodeInMemory) -> None:
     await make_set(world, "databases", groups=("DB",), startup_setting=2, startup_count=0, startup_delay_s=5)
-    (shown,) = group_sets.list_sets(world).sets
+    (shown,) = group_sets.list_group_sets(world).sets
     assert (shown.groups, shown.needed, shown.ready) == (("db",), 1, False)
     request = GroupSetRequest(startup_count=ALL_GROUPS, is_global=True, description="first of all")
-    await run(world, lambda v, o: group_sets.change_set(v, "databases", request, o))
-    (shown,) = group_sets.list_sets(world).sets
+    await run(world, lambda v, o: group_sets.change_group_set(v, "databases", request, o))
+    (shown,) = group_sets.list_group_sets(world).sets
     assert (shown.startup_count, shown.is_global, shown.groups, shown.startup_delay_s) == (None, True, ("db",), 5)
     await run(world, depend("web", "[databases]"))
-    assert await refused(world, lambda v, o: group_sets.delete_set(v, "databases", o)) == {"set_in_use"}
+    assert await refused(world, lambda v, o: group_sets.delete_group_set(v, "databases", o)) == {"set_in_use"}
     await run(world, depend("web", ""))
-    await run(world, lambda v, o: group_sets.delete_set(v, "databases", o))
-    assert group_sets.list_sets(world).sets == ()
+    await run(world, lambda v, o: group_sets.delete_group_set(v, "databases", o))
+    assert group_sets.list_group_sets(world).sets == ()
 
 
 async def test_group_set_is_refused_with_all_errors_at_once(world: NodeInMemory) -> None:
@@ -119,7 +119,7 @@ async def test_group_set_is_refused_with_all_errors_at_once(world: NodeInMemory)
     request = GroupSetRequest(
         name="Databases", groups=("db", "nothing"), startup_setting=9, startup_delay_s=-1, depends_on="[nowhere]"
     )
-    assert await refused(world, lambda v, o: group_sets.create_set(v, request, o)) == {
+    assert await refused(world, lambda v, o: group_sets.create_group_set(v, request, o)) == {
         "name_in_use",
         "name_unknown",
         "group_in_other_set",
@@ -136,6 +136,8 @@ async def test_group_cannot_depend_on_itself_through_groups_or_group_sets(world:
     assert await refused(world, depend("db", "[web]")) == {"circular_dependency"}
     request = GroupSetRequest(name="other", groups=("web",))
     await make_set(world, "front", groups=("web",))
-    assert await refused(world, lambda v, o: group_sets.create_set(v, request, o)) == {"group_in_other_set"}
+    assert await refused(world, lambda v, o: group_sets.create_group_set(v, request, o)) == {"group_in_other_set"}
     back = GroupSetRequest(depends_on="[front]")
-    assert await refused(world, lambda v, o: group_sets.change_set(v, "databases", back, o)) == {"circular_dependency"}
+    assert await refused(world, lambda v, o: group_sets.change_group_set(v, "databases", back, o)) == {
+        "circular_dependency"
+    }

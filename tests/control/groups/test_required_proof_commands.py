@@ -14,7 +14,7 @@ from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.groups.resource_definition import create_resource
 from quorate.control.nodes import evict as evicting
-from quorate.control.nodes.confirm_off import confirm_off
+from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.objects import show_group, show_node
 from quorate.control.queries.status import cluster_status
 from quorate.core.fencing.required_proof import missing_proof
@@ -55,7 +55,7 @@ def add(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeR
 
 
 def off(heard: frozenset[int] = frozenset()) -> Command:
-    return lambda view, change_context: confirm_off(
+    return lambda view, change_context: confirm_node_off(
         view, "node3", ConfirmOffRequest(name="node3"), heard, change_context
     )
 

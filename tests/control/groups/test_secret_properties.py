@@ -13,9 +13,9 @@ from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import new_change_context
-from quorate.control.execution.secret_values import secret_binding
+from quorate.control.execution.secret_values import secret_associated_data
 from quorate.control.groups.copy_resource import copy_resource
-from quorate.control.groups.requirements import online_problems
+from quorate.control.groups.requirements import resource_start_problems
 from quorate.control.groups.resource import delete_resource
 from quorate.control.groups.resource_definition import change_resource
 from quorate.control.history.past_changes import read_history
@@ -56,11 +56,11 @@ def spec(world: NodeInMemory, name: str = "site") -> ResourceSpec:
 
 def value(world: NodeInMemory, name: str = "site") -> PropertyValue:
     found = spec(world, name)
-    return world.secret_keys.open(found.secrets[PIN], secret_binding(found, PIN))
+    return world.secret_keys.open(found.secrets[PIN], secret_associated_data(found, PIN))
 
 
 def why_not_online(world: NodeInMemory) -> set[str]:
-    return {problem.code for problem in online_problems(world.view, spec(world), world.types)}
+    return {problem.code for problem in resource_start_problems(world.view, spec(world), world.types)}
 
 
 async def test_secret_property_is_stored_sealed_and_only_its_name_is_shown(world: NodeInMemory) -> None:
@@ -157,7 +157,7 @@ async def test_any_parameter_of_an_agent_can_be_made_secret_and_stays_secret(wor
     await run(world, lambda v, o: set_properties(v, SetPropertiesRequest(objects=(several,)), o))
     await run(world, lambda v, o: copy_resource(v, "agent", CopyRequest(name="copy"), o))
     copy = spec(world, "copy")
-    assert world.secret_keys.open(copy.secrets["fake"], secret_binding(copy, "fake")) == "hush-3"
+    assert world.secret_keys.open(copy.secrets["fake"], secret_associated_data(copy, "fake")) == "hush-3"
     assert b"hush" not in await database_content(world)
 
 

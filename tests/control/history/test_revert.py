@@ -14,13 +14,13 @@ from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import networks, quorum
 from quorate.control.cluster import properties as cluster
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
+from quorate.control.execution.executor import DryRunResult, execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.groups.move_resource import move_to_group
-from quorate.control.history.past_changes import read_history, show_change, show_difference
+from quorate.control.history.past_changes import diff_revisions, read_history, show_change
 from quorate.control.history.revert import revert_change
 from quorate.control.nodes import properties as node_properties
 from quorate.core.view.cluster_view import ClusterView
@@ -94,7 +94,7 @@ async def test_history_shows_the_previous_values_of_a_change_and_revert_restores
         "properties.command_line": ("/bin/sleep 9", "/bin/other"),
         "restart_threshold": (3, 9),
     }
-    with pytest.raises(PreviewOnly) as seen:
+    with pytest.raises(DryRunResult) as seen:
         await revert(world, change, preview=True)
     assert seen.value.has_changes
     assert site(world) == ("/bin/other", 9)
@@ -165,7 +165,7 @@ async def test_revert_is_refused_for_fields_that_no_command_can_set(world: NodeI
     def level(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         assert view.cluster is not None
         raised = replace(view.cluster.record, functional_level=3)
-        return cluster.write_cluster(view.cluster, raised, change_context, "upgrade-level")
+        return cluster.write_cluster_spec(view.cluster, raised, change_context, "upgrade-level")
 
     await run(world, level)
     assert "functional_level of cluster alpha" in (await refused(world, await newest(world)))["cannot_revert"]
@@ -181,14 +181,14 @@ async def test_revert_restores_names_and_properties_of_the_cluster_and_its_netwo
     await run(world, lambda v, o: networks.rename_network(v, "a", NewName(name="lan"), o))
     metric = PropertyChange(properties={"metric": 7})
     await run(world, lambda v, o: networks.change_network(v, "lan", metric, o))
-    shown = await show_difference(world, str(first), "", "")
+    shown = await diff_revisions(world, str(first), "", "")
     assert {(one.kind, one.name) for one in shown.objects} == {
         ("cluster", "beta"), ("network", "lan"), ("node", "node1"), ("node", "node2"), ("node", "node3"),
     }  # fmt: skip
-    assert [one.name for one in (await show_difference(world, str(first), "", "LAN")).objects] == ["lan"]
+    assert [one.name for one in (await diff_revisions(world, str(first), "", "LAN")).objects] == ["lan"]
     for change in (await read_history(world)).changes:
         await revert(world, change.id)
-    assert (await show_difference(world, str(first), "", "")).objects == ()
+    assert (await diff_revisions(world, str(first), "", "")).objects == ()
     assert world.view.networks["n1"].record == spec
 
 
@@ -199,10 +199,10 @@ async def test_revert_restores_properties_of_groups_and_weights_of_nodes(world: 
     await run(world, lambda v, o: groups.change_group(v, "web", request, o))
     weight = PropertyChange(properties={"weight": 0})
     await run(world, lambda v, o: node_properties.change_node(v, "node3", weight, o))
-    assert len((await show_difference(world, str(first), "", "")).objects) == 2
+    assert len((await diff_revisions(world, str(first), "", "")).objects) == 2
     for change in (await read_history(world)).changes[:2]:
         await revert(world, change.id)
-    assert (await show_difference(world, str(first), "", "")).objects == ()
+    assert (await diff_revisions(world, str(first), "", "")).objects == ()
 
 
 def groups_in_sets(world: NodeInMemory) -> set[str]:
@@ -217,29 +217,29 @@ async def test_revert_restores_group_sets_and_dependencies_of_groups(world: Node
         GroupSetRequest(name="storage", startup_count=1),
         GroupSetRequest(name="databases", groups=("db",), depends_on="[storage]", description="both"),
     ):
-        await run(world, lambda v, o, request=request: group_sets.create_set(v, request, o))  # type: ignore[misc]
-    await run(world, lambda v, o: group_sets.change_set(v, "databases", GroupSetRequest(is_global=True), o))
+        await run(world, lambda v, o, request=request: group_sets.create_group_set(v, request, o))  # type: ignore[misc]
+    await run(world, lambda v, o: group_sets.change_group_set(v, "databases", GroupSetRequest(is_global=True), o))
     is_global = await newest(world)
     await run(world, lambda v, o: groups.delete_group(v, "db", o, with_resources=False))
     deletion = await newest(world)
-    await run(world, lambda v, o: group_sets.delete_set(v, "databases", o))
+    await run(world, lambda v, o: group_sets.delete_group_set(v, "databases", o))
     await revert(world, await newest(world))
     assert groups_in_sets(world) == set()
     await revert(world, is_global)
     await revert(world, deletion)
     assert groups_in_sets(world) == {world.group_id("db")}, "the group is in its set again"
     fewer = GroupSetRequest(groups=(), depends_on="", startup_count=0, description="none")
-    await run(world, lambda v, o: group_sets.change_set(v, "databases", fewer, o))
+    await run(world, lambda v, o: group_sets.change_group_set(v, "databases", fewer, o))
     dependency = GroupDependencyRequest(depends_on="[databases]")
     await run(world, lambda v, o: group_sets.set_group_dependency(v, "web", dependency, o))
     await run(world, lambda v, o: groups.delete_group(v, "web", o, with_resources=True))
     await revert(world, await newest(world))
     assert world.view.groups[world.group_id("web")].record.depends_on
     await run(world, lambda v, o: group_sets.set_group_dependency(v, "web", GroupDependencyRequest(depends_on=""), o))
-    await run(world, lambda v, o: group_sets.delete_set(v, "databases", o))
+    await run(world, lambda v, o: group_sets.delete_group_set(v, "databases", o))
     for change in (await read_history(world)).changes[:-4]:
         await revert(world, change.id)
-    assert (await show_difference(world, str(first), "", "")).objects == ()
+    assert (await diff_revisions(world, str(first), "", "")).objects == ()
 
 
 async def test_revert_restores_parameters_of_fence_devices_but_not_secrets(world: NodeInMemory) -> None:
@@ -286,10 +286,10 @@ async def test_revert_of_a_deleted_fence_device_is_refused_as_history_keeps_no_s
 async def test_history_refuses_a_revision_that_it_no_longer_keeps(world: NodeInMemory) -> None:
     await make_group(world)
     await world.put((keys.HISTORY_FLOOR, HistoryFloor(revision=3)))
-    assert (await show_difference(world, "3", "", "")).objects
+    assert (await diff_revisions(world, "3", "", "")).objects
     for word, code in (("2", "history_forgotten"), ("99999", "revision_unknown"), ("", "history_start_missing")):
         with pytest.raises(Refused) as caught:
-            await show_difference(world, word, "", "")
+            await diff_revisions(world, word, "", "")
         assert [problem.code for problem in caught.value.problems] == [code]
     with pytest.raises(Refused) as caught:
         await show_change(world, "2")

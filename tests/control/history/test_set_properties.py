@@ -29,7 +29,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         await made.put((keys.SPEC_NETWORK + "n1", NetworkSpec(id="n1", name="a", prefixes=("127.0.1.0/24",))))
         await make_group(made)
         tier = GroupSetRequest(name="tier", groups=("web",))
-        await run(made, lambda v, o: group_sets.create_set(v, tier, o))
+        await run(made, lambda v, o: group_sets.create_group_set(v, tier, o))
         for name in ("site", "log"):
             await make_resource(made, name)
         yield made

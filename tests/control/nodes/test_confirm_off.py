@@ -9,7 +9,7 @@ from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
-from quorate.control.nodes.confirm_off import confirm_off
+from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.objects import show_node
 from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.messages import Peer, Report
@@ -27,7 +27,9 @@ SUSPICION = SuspicionRecord(id="1.a.1", author=1, epoch=1)
 
 
 def off(name: str = "node3", again: str = "node3", heard: frozenset[int] = frozenset()) -> Command:
-    return lambda view, change_context: confirm_off(view, name, ConfirmOffRequest(name=again), heard, change_context)
+    return lambda view, change_context: confirm_node_off(
+        view, name, ConfirmOffRequest(name=again), heard, change_context
+    )
 
 
 async def run(world: NodeInMemory, command: Command) -> ChangeResult:

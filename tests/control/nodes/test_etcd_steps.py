@@ -5,9 +5,9 @@ from __future__ import annotations
 from in_memory.commands_run import problems_of, run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.nodes.join import joining_problems
+from quorate.control.nodes.join import validate_join_request
 from quorate.control.nodes.pause_drain_stop import restart_node
-from quorate.control.nodes.rebuild_member import rebuild_member
+from quorate.control.nodes.rebuild_member import rebuild_etcd_member
 from quorate.control.nodes.upgrade_node import until_node_upgraded, upgrade_node
 from quorate.control.queries.status import cluster_status
 from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
@@ -43,12 +43,12 @@ async def test_status_names_an_unsafe_version_before_a_restart_and_no_command_st
     for attempt in (
         run(world, lambda view, at: upgrade_node(view, "node2", at)),
         run(world, lambda view, at: restart_node(view, "node2", at)),
-        run(world, lambda view, at: rebuild_member(view, "node2", RebuildRequest(force=True), at)),
+        run(world, lambda view, at: rebuild_etcd_member(view, "node2", RebuildRequest(force=True), at)),
     ):
         assert [one.code for one in await problems_of(world, attempt)] == ["etcd_step_refused"]
     request = EnrolmentRequest(secret="", name="n4", networks={}, certificate_request="", version="1", etcd="3.4.23")
     assert "etcd_step_refused" in {
-        one.code for one in joining_problems(world.view, world.view.cluster_spec, request, 0)
+        one.code for one in validate_join_request(world.view, world.view.cluster_spec, request, 0)
     }
 
 

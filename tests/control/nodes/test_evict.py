@@ -9,7 +9,7 @@ from in_memory.commands_run import Command, make_group, refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.cluster import properties as cluster
-from quorate.control.cluster.replace_keys import replace_keys
+from quorate.control.cluster.replace_keys import start_key_rotation
 from quorate.control.cluster.stop_and_destroy import destroy_cluster, stop_cluster
 from quorate.control.execution.executor import execute_with_snapshot, new_change_context
 from quorate.control.execution.wait import until_node_evicted
@@ -61,13 +61,15 @@ async def test_eviction_is_refused_without_force_if_a_group_cannot_leave_the_nod
 async def test_new_keys_warn_if_the_groups_of_a_node_without_others_may_be_interrupted(world: NodeInMemory) -> None:
     await make_group(world)
     await world.assign("web", 1)
-    assert not (await run(world, replace_keys)).warnings
+    assert not (await run(world, start_key_rotation)).warnings
     await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="released")))
-    assert not (await run(world, replace_keys)).warnings
+    assert not (await run(world, start_key_rotation)).warnings
     await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released")))
-    assert [problem.code for problem in (await run(world, replace_keys)).warnings] == ["groups_restart_with_new_keys"]
+    assert [problem.code for problem in (await run(world, start_key_rotation)).warnings] == [
+        "groups_restart_with_new_keys"
+    ]
     await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.a", lease_ms=5000)))
-    assert not (await run(world, replace_keys)).warnings
+    assert not (await run(world, start_key_rotation)).warnings
 
 
 async def test_status_reports_a_waiting_eviction_and_resuming_the_node_cancels_it(world: NodeInMemory) -> None:
@@ -137,7 +139,7 @@ async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.JoinResul
     return await execute_with_snapshot(
         world,
         (key,),
-        lambda v, snapshot, o: enrolment.enroll(v, request, snapshot.get(key), "hash", o),
+        lambda v, snapshot, o: enrolment.enroll_node(v, request, snapshot.get(key), "hash", o),
         new_change_context(world, "machine", "join"),
     )
 

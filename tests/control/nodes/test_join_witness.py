@@ -38,7 +38,7 @@ async def token(world: NodeInMemory, *, witness: bool = True) -> str:
 
 async def enrol(
     world: NodeInMemory, request: WitnessRequest, key_hash: str | None = "hash"
-) -> witnesses.WitnessedCluster:
+) -> witnesses.WitnessEnrollmentResult:
     key = enrolment.token_key(request.secret)
     return await execute_with_snapshot(
         world,
@@ -78,7 +78,7 @@ async def keys_for(world: NodeInMemory, key_hash: str) -> str:
     reached = KeyStatus(number=1, step="done")
     change_context = new_change_context(world, "a witness", "")
     return (
-        await execute(world, lambda v, o: witnesses.record_witness_keys(v, key_hash, reached, o), change_context)
+        await execute(world, lambda v, o: witnesses.record_witness_key_status(v, key_hash, reached, o), change_context)
     ).name
 
 
@@ -128,7 +128,7 @@ async def test_witness_cannot_join_with_a_node_token_nor_a_node_with_a_witness_t
         await execute_with_snapshot(
             world,
             (key,),
-            lambda v, snapshot, o: enrolment.enroll(v, request, snapshot.get(key), "hash", o),
+            lambda v, snapshot, o: enrolment.enroll_node(v, request, snapshot.get(key), "hash", o),
             new_change_context(world, "machine", "join"),
         )
 

@@ -9,7 +9,7 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory, faces_world, node_spec
 
 from quorate.control.nodes import pause_drain_stop as nodes
-from quorate.control.nodes.rebuild_member import _problems, rebuild_member, until_member_rebuilt
+from quorate.control.nodes.rebuild_member import _problems, rebuild_etcd_member, until_member_rebuilt
 from quorate.control.queries.status import cluster_status
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.model import keys
@@ -29,7 +29,7 @@ async def report_member(world: NodeInMemory, node: int, **fields: object) -> Non
 
 async def ask(world: NodeInMemory, name: str = "node3", *, force: bool = False) -> None:
     request = RebuildRequest(force=force)
-    await run(world, lambda v, o: rebuild_member(v, name, request, o))
+    await run(world, lambda v, o: rebuild_etcd_member(v, name, request, o))
 
 
 async def refused(world: NodeInMemory, name: str = "node3", *, force: bool = False) -> set[str]:

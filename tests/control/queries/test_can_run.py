@@ -10,7 +10,7 @@ from in_memory.commands_run import make_group, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.groups.resource_definition import create_resource
-from quorate.control.queries.can_run import build_preflight, show_preflight
+from quorate.control.queries.can_run import build_preflight_request, merge_preflight_results
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
@@ -60,8 +60,8 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 async def test_sentence_says_on_which_nodes_something_is_missing(
     world: NodeInMemory, answers: tuple[PreflightResult | None, ...], said: list[str]
 ) -> None:
-    question, _ = build_preflight(world, PROGRAM)
-    shown = show_preflight(world, PROGRAM, question, dict(enumerate(answers, 1)))
+    question, _ = build_preflight_request(world, PROGRAM)
+    shown = merge_preflight_results(world, PROGRAM, question, dict(enumerate(answers, 1)))
     assert [check.what for check in shown.checks] == said
     assert shown.silent == tuple(f"node{node}" for node, answer in enumerate(answers, 1) if answer is None)
 
@@ -76,22 +76,22 @@ async def test_sentence_says_on_which_nodes_something_is_missing(
     ],
 )
 async def test_check_that_fails_on_all_nodes_is_said_with_not(world: NodeInMemory, words: str, said: str) -> None:
-    question, _ = build_preflight(world, PROGRAM)
+    question, _ = build_preflight_request(world, PROGRAM)
     answer = PreflightResult(checks=(NodeCheck(code="some", words=words, passed=False),))
-    assert [check.what for check in show_preflight(world, PROGRAM, question, {1: answer}).checks] == [said]
+    assert [check.what for check in merge_preflight_results(world, PROGRAM, question, {1: answer}).checks] == [said]
 
 
 async def test_only_possible_owners_that_are_up_are_asked_and_never_get_secrets(world: NodeInMemory) -> None:
     await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     secret: dict[str, PropertyValue] = {**PROGRAM.properties, "secret_environment": ["PASSWORD=x"]}
-    question, asked = build_preflight(world, CanRunRequest(type=PROGRAM.type, properties=secret))
+    question, asked = build_preflight_request(world, CanRunRequest(type=PROGRAM.type, properties=secret))
     assert [node.name for node in asked] == ["node1", "node3"]
     assert "secret_environment" not in question.properties
     assert question.properties["working_folder"] == "/", "the type gets its defaults"
     chosen = CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("node2", "node3"))
-    assert [node.name for node in build_preflight(world, chosen)[1]] == ["node3"]
+    assert [node.name for node in build_preflight_request(world, chosen)[1]] == ["node3"]
     with pytest.raises(Refused, match="no node"):
-        build_preflight(world, CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("nobody",)))
+        build_preflight_request(world, CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("nobody",)))
 
 
 @pytest.mark.parametrize(
@@ -116,8 +116,8 @@ async def test_address_that_the_cluster_uses_itself_is_taken_even_if_it_is_offli
     free = NodeCheck(code="address_free", words="it is free", passed=True, property="address", is_shared=True)
     link = NodeCheck(code="interface_exists", words="a link exists", passed=True, property="address")
     request = CanRunRequest(type="IP Address", properties={"Address": address, "prefix_length": 24})
-    question, _ = build_preflight(world, request)
-    shown = show_preflight(world, request, question, {1: PreflightResult(checks=(link, free))})
+    question, _ = build_preflight_request(world, request)
+    shown = merge_preflight_results(world, request, question, {1: PreflightResult(checks=(link, free))})
     assert [(check.passed, check.what) for check in shown.checks] == [
         (True, "a link exists on the only node that is up"),
         (False, f"the address {address} already belongs to {owner}") if owner else (True, "it is free"),
@@ -132,6 +132,8 @@ async def test_one_node_that_notices_a_foreign_address_is_enough(world: NodeInMe
         return PreflightResult(checks=(check,))
 
     question = PreflightRequest(type="generic_application")
-    shown = show_preflight(world, PROGRAM, question, {1: answer(""), 2: answer("it is used by 02:00:00:00:00:01")})
+    shown = merge_preflight_results(
+        world, PROGRAM, question, {1: answer(""), 2: answer("it is used by 02:00:00:00:00:01")}
+    )
     (check,) = shown.checks
     assert (check.passed, check.failed_on, check.what) == (False, ("node2",), "it is used by 02:00:00:00:00:01")

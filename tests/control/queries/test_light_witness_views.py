@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.control.cluster.quorum import set_quorum
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
-from quorate.control.execution.wait import votes_settled
+from quorate.control.execution.wait import are_votes_settled
 from quorate.control.queries.quorum import check_voter_loss, show_quorum
 from quorate.control.queries.status import cluster_status
 from quorate.core.quorum.light_witness_view import all_stopped_using_witness, wanted_holder
@@ -97,7 +97,7 @@ async def test_status_explains_why_the_light_witness_cannot_help(
     assert says in problems["light_witness_trouble"]
     assert says in " ".join(show_quorum(two).sentences)
     assert check_voter_loss(two, ("node1",)).answer == 1
-    assert not votes_settled(two.view)
+    assert not are_votes_settled(two.view)
 
 
 async def test_quorum_view_names_a_node_that_has_not_asked_the_light_witness(two: NodeInMemory) -> None:
@@ -138,7 +138,7 @@ async def test_storage_that_is_unfit_for_a_light_witness_is_refused(two: NodeInM
 
 async def test_removal_of_a_light_witness_takes_until_both_nodes_have_released_it(two: NodeInMemory) -> None:
     await two.put((keys.SPEC_QUORUM, replace(SPEC, model="node_majority")), status(1), status(2))
-    assert not votes_settled(two.view)
+    assert not are_votes_settled(two.view)
     assert "is being closed" in " ".join(show_quorum(two).sentences)
     assert not all_stopped_using_witness(two.view)
     await two.put(status(1, stopped_using_witness=True), status(2, stopped_using_witness=True))

@@ -10,7 +10,7 @@ import pytest
 from in_memory.commands_run import run
 from in_memory.node_in_memory import faces_world
 
-from quorate.control.execution.read_context import ReadContext, copy_context, format_rfc3339, run_in_thread
+from quorate.control.execution.read_context import ReadContext, format_rfc3339, freeze_context, run_in_thread
 from quorate.control.nodes.pause_drain_stop import pause_node, resume_node
 from quorate.control.nodes.quarantine import clear_quarantine
 from quorate.control.queries.explain import explain_node_view
@@ -31,7 +31,7 @@ WAIT_S = 60.0
 async def test_views_of_a_snapshot_do_not_change_when_the_cluster_changes(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
         world.store_complaints = (error("more_problems", more="two more problems"),)
-        seen, context_copy = cluster_status(world), copy_context(world)
+        seen, context_copy = cluster_status(world), freeze_context(world)
         await world.put((f"{keys.SPEC_NODE}9", NodeSpec(node=9, name="late")))
         world.store_complaints = ()
         assert cluster_status(context_copy) == seen

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.control.queries.path_problems import joining_problem, path_problems
+from quorate.control.queries.path_problems import admission_blocked_problem, heartbeat_path_problems
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.model import keys
@@ -44,12 +44,14 @@ def cluster(
     if joins:
         made.put(keys.join(joins), JoinRequest(node=joins, incarnation=f"{joins}.b", boot_id="b"))
     made.view.blocked_pairs = BlockedPairTimers().update(made.view, 0.0, timeout_s=0.0)
-    assert not any(one.code.startswith("heartbeats_blocked") for one in path_problems(made.view, is_outdated=True))
+    assert not any(
+        one.code.startswith("heartbeats_blocked") for one in heartbeat_path_problems(made.view, is_outdated=True)
+    )
     return made
 
 
 def problem_texts(made: Cluster) -> list[str]:
-    return [problem.what for problem in path_problems(made.view)]
+    return [problem.what for problem in heartbeat_path_problems(made.view)]
 
 
 def test_status_reports_no_path_problem_if_all_nodes_hear_each_other() -> None:
@@ -83,7 +85,7 @@ def test_direction_that_was_reported_as_silent_a_moment_ago_is_not_called_workin
 def test_status_names_the_direction_and_the_port_of_blocked_heartbeats() -> None:
     """The firewall of node 1 drops heartbeats of node 3. Those of node 1 reach node 3."""
     made = cluster("2 13 2", blocked="- - 1")
-    (problem,) = path_problems(made.view)
+    (problem,) = heartbeat_path_problems(made.view)
     blocked_pairs = "node n1 reaches the cluster database, but does not receive the heartbeats of node n3"
     assert problem.what == f"{blocked_pairs}. The heartbeats of node n1 reach node n3"
     assert problem.remedy == "open UDP port 7401 on node n1, and in every firewall on the way to it"
@@ -116,11 +118,11 @@ def test_silence_between_nodes_is_reported_only_if_it_lasts() -> None:
     """A node that has just started or failed is not heard either. The status once reported a closed port then."""
     silence, made = BlockedPairTimers(), cluster("2 1 -", joins=3)
     made.view.blocked_pairs = silence.update(made.view, 10.0, timeout_s=3.0)
-    assert joining_problem(made.view, 3) is None
+    assert admission_blocked_problem(made.view, 3) is None
     made.view.blocked_pairs = silence.update(made.view, 12.9, timeout_s=3.0)
-    assert joining_problem(made.view, 3) is None
+    assert admission_blocked_problem(made.view, 3) is None
     made.view.blocked_pairs = silence.update(made.view, 13.0, timeout_s=3.0)
-    assert joining_problem(made.view, 3) is not None
+    assert admission_blocked_problem(made.view, 3) is not None
     made.member(3, incarnation_id="b")
     made.put(keys.status(3, "paths"), PathsStatus(node=3, incarnation="3.b", heard={"net": (1, 2)}))
     made.view.blocked_pairs = silence.update(made.view, 14.0, timeout_s=3.0)
@@ -139,22 +141,22 @@ def test_voter_counts_as_up_before_its_admission_if_its_database_member_works() 
 
 def test_status_explains_why_a_node_that_is_not_heard_cannot_be_admitted() -> None:
     made = cluster("2 1 -", joins=3)
-    silent = joining_problem(made.view, 3)
+    silent = admission_blocked_problem(made.view, 3)
     assert silent is not None
     assert silent.what == "node n3 cannot be admitted: its heartbeats do not reach node n1"
     assert silent.remedy.startswith(
         "if node n3 is off, start it. If it runs, open UDP port 7401 on node n3 and node n1"
     )
     made.view.unadmitted_members = frozenset({3})
-    alive = joining_problem(made.view, 3)
+    alive = admission_blocked_problem(made.view, 3)
     assert alive is not None
     assert alive.remedy.startswith("open UDP port 7401 on node n3 and node n1"), "its member answers, so it runs"
-    blocked_node = joining_problem(cluster("2 1 -", blocked="3 - -", joins=3).view, 3)
+    blocked_node = admission_blocked_problem(cluster("2 1 -", blocked="3 - -", joins=3).view, 3)
     assert blocked_node is not None
     blocked_pairs = "it reaches the cluster database, but does not receive the heartbeats of node n1"
     assert blocked_node.what == f"node n3 cannot be admitted: {blocked_pairs}"
     assert blocked_node.remedy.startswith("open UDP port 7401 on node n3")
-    assert joining_problem(cluster("23 1 -", joins=3).view, 3) is None, "it is admitted in a moment"
+    assert admission_blocked_problem(cluster("23 1 -", joins=3).view, 3) is None, "it is admitted in a moment"
 
 
 def test_no_blocked_port_is_reported_for_a_failed_node_that_still_counts_as_up() -> None:

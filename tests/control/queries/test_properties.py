@@ -84,7 +84,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         await made.put((keys.SPEC_NETWORK + "n1", NetworkSpec(id="n1", name="lan", prefixes=("127.0.1.0/24",))))
         await create_group(made, {})
         tier = GroupSetRequest(name="tier", groups=("web",))
-        await run(made, lambda v, o: group_sets.create_set(v, tier, o))
+        await run(made, lambda v, o: group_sets.create_group_set(v, tier, o))
         await make_resource(made, "site")
         yield made
 
@@ -102,7 +102,7 @@ async def change(world: NodeInMemory, kind: str, given: Given) -> ChangeResult:
         "node": lambda v, o: node_properties.change_node(v, "node1", request, o),
         "group": lambda v, o: groups.change_group(v, "web", request, o),
         "resource": lambda v, o: resource_writing.change_resource(v, "site", ResourceChange(common=dict(given)), o),
-        "set": lambda v, o: group_sets.change_set_properties(v, "tier", request, o),
+        "set": lambda v, o: group_sets.change_group_set_properties(v, "tier", request, o),
         "network": lambda v, o: networks.change_network(v, "lan", request, o),
         "interface": lambda v, o: networks.change_interface(v, "node1 - lan", request, o),
     }

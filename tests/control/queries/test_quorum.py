@@ -263,9 +263,11 @@ def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
         "this node waits for n3, because the etcd member of n2 does not run, or has no majority. "
         "Start it, or repair the network to it"
     )
-    assert "the etcd member of n1 does not run" in store_outage_remedy(report(2), nodes, nodes[0], runs=False)
-    assert "open TCP" in store_outage_remedy(report(2, 3), nodes, nodes[0], runs=False)
-    unreachable = store_outage_remedy(None, nodes, nodes[0], lost=("10.0.0.1",))
+    assert "the etcd member of n1 does not run" in store_outage_remedy(
+        report(2), nodes, nodes[0], member_is_running=False
+    )
+    assert "open TCP" in store_outage_remedy(report(2, 3), nodes, nodes[0], member_is_running=False)
+    unreachable = store_outage_remedy(None, nodes, nodes[0], missing_addresses=("10.0.0.1",))
     assert unreachable.startswith("the other nodes know this machine by 10.0.0.1, but no active interface has")
     alone = store_outage_remedy(report(), nodes[:1], nodes[0])
     assert "etcd.log" in alone, "no firewall keeps a node from its own database"

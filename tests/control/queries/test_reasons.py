@@ -9,11 +9,11 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
+from quorate.control.execution.executor import DryRunResult, execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.explain import explain_group_view
-from quorate.control.queries.forecast import forecast, preview_node_loss, preview_of
+from quorate.control.queries.forecast import forecast_failures, preview_change, preview_node_loss
 from quorate.control.queries.objects import show_group
 from quorate.model.resources.workload import Reason
 from quorate.schema.nodes import DrainRequest
@@ -55,9 +55,9 @@ async def test_explanation_of_a_group_has_the_reason_for_each_node_as_data(world
 
 async def test_preview_has_the_reasons_as_data_for_moves_and_for_groups_that_wait(world: NodeInMemory) -> None:
     change = new_change_context(world, "ann", "", preview=True)
-    with pytest.raises(PreviewOnly) as previewed:
+    with pytest.raises(DryRunResult) as previewed:
         await execute(world, lambda v, o: nodes.drain_node(v, "node1", DrainRequest(), o), change)
-    move = preview_of(world, previewed.value.changed_view, "x").steps[0]
+    move = preview_change(world, previewed.value.changed_view, "x").steps[0]
     assert [(one.code, one.node) for one in move.reason_data] == [("node_draining", "node1"), ("only_one", "node2")]
     assert tuple(one.text for one in move.reason_data) == move.why[1:], "the first sentence is the cause"
     await run(world, lambda v, o: nodes.pause_node(v, "node2", o))
@@ -65,6 +65,6 @@ async def test_preview_has_the_reasons_as_data_for_moves_and_for_groups_that_wai
 
 
 async def test_forecast_has_its_many_reasons_only_as_sentences(world: NodeInMemory) -> None:
-    move = forecast(world).losses[0].moves[0]
+    move = forecast_failures(world).losses[0].moves[0]
     assert move.why
     assert not move.reason_data

@@ -7,7 +7,7 @@ from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import decision_time_now
-from quorate.control.queries.forecast import forecast, preview_node_loss
+from quorate.control.queries.forecast import forecast_failures, preview_node_loss
 from quorate.control.queries.status import cluster_status
 from quorate.core.drills import drill_violations
 from quorate.core.explain.replicas import catching_up_nodes, describe_replicas
@@ -92,7 +92,7 @@ async def test_what_if_says_for_which_replica_a_failover_would_wait(world: NodeI
     text = "\n".join(plain_lines(page_of(preview_node_loss(world, "node1"))))
     assert "group db moves from node1 to node3" in text
     assert delay in text
-    assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(page_of(forecast(world))))
+    assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(page_of(forecast_failures(world))))
 
 
 async def test_what_if_says_that_commits_would_wait_without_the_last_required_replica(world: NodeInMemory) -> None:
@@ -101,7 +101,7 @@ async def test_what_if_says_that_commits_would_wait_without_the_last_required_re
     await database.relies_on(1, 2)
     words = "commits in group db wait, because too few replicas are left"
     assert words in "\n".join(plain_lines(page_of(preview_node_loss(world, "node2"))))
-    found = forecast(world)
+    found = forecast_failures(world)
     assert [loss.lost for loss in found.losses if loss.commits_wait] == ["node2"]
     assert f"without node2: {words}" in "\n".join(plain_lines(page_of(found)))
 

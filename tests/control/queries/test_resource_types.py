@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.control.execution.names import type_problem
+from quorate.control.execution.names import unusable_type_error
 from quorate.control.queries.resource_types import list_types, show_type
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Refused
@@ -32,7 +32,7 @@ def test_list_has_every_agent_but_not_the_files_that_agents_share() -> None:
     ],
 )
 def test_unknown_type_is_refused_with_a_similar_name_or_the_way_to_find_one(given: str, remedy: str) -> None:
-    problem = type_problem(InstalledTypes(), given, "type")
+    problem = unusable_type_error(InstalledTypes(), given, "type")
     assert problem.code == "type_unusable"
     assert problem.remedy.startswith(remedy)
 

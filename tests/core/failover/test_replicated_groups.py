@@ -13,7 +13,7 @@ from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext
 from quorate.control.groups.group import start_group
 from quorate.control.local_time import decision_time_at
-from quorate.control.nodes.confirm_off import confirm_off
+from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Responded
@@ -186,7 +186,7 @@ class ReplicatedCluster(SmallCluster):
     def confirm_off(self, node: str) -> None:
         """Let a person confirm that a node is off."""
         request = ConfirmOffRequest(name=node)
-        change = confirm_off(self.view, node, request, frozenset(), self._change_context(""))
+        change = confirm_node_off(self.view, node, request, frozenset(), self._change_context(""))
         self.commit(change.guards, change.writes)
 
     def _change_context(self, reason: str) -> ChangeContext:

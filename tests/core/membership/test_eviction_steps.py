@@ -6,7 +6,7 @@ import pytest
 from fakes.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 from in_memory.small_views import Cluster
 
-from quorate.control.nodes.properties import weight_problems
+from quorate.control.nodes.properties import vote_removal_problems
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
@@ -225,10 +225,10 @@ def test_a_node_that_is_up_counts_as_up_while_its_vote_is_pending() -> None:
     voting(cluster, 3, 0, pending=True)
     cluster.member(3)
     assert vote_obstacle(cluster.view, 2) == ""
-    assert weight_problems(cluster.view, cluster.view.nodes[2].record) == []
+    assert vote_removal_problems(cluster.view, cluster.view.nodes[2].record) == []
     cluster.member(3, up=False)
     assert vote_obstacle(cluster.view, 2)
-    assert weight_problems(cluster.view, cluster.view.nodes[2].record)[0].code == "store_would_lose_majority"
+    assert vote_removal_problems(cluster.view, cluster.view.nodes[2].record)[0].code == "store_would_lose_majority"
 
 
 def test_evicted_node_leaves_when_it_owns_no_group_or_the_eviction_is_forced() -> None:

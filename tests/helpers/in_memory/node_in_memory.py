@@ -24,7 +24,7 @@ from fakes.worker_memory import MemoryWorker
 from quorate.adapters import encryption, pki
 from quorate.certificates import parse_certificate
 from quorate.control.events.stream import EventBus
-from quorate.control.execution.access import Caller, caller_with_key
+from quorate.control.execution.access import Caller, caller_for_public_key
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import Report
@@ -110,7 +110,9 @@ class NodeInMemory:
 
     def caller_with_key(self, key: str) -> Caller:
         users = {known: user.record for known, user in self.view.users.items()}
-        return caller_with_key(key, [known.record for known in self.view.nodes.values()], users, self.wall_time_s())
+        return caller_for_public_key(
+            key, [known.record for known in self.view.nodes.values()], users, self.wall_time_s()
+        )
 
     def report(self) -> Report | None:
         return self.last_report

@@ -10,7 +10,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world, node_spec
 from in_memory.task_context import GivenContext, logged
 
 from quorate.adapters import pki
-from quorate.control.cluster.replace_keys import replace_keys
+from quorate.control.cluster.replace_keys import start_key_rotation
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer
@@ -246,7 +246,7 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
         assert certificate.problem is not None
         assert certificate.problem.code == "authorities_expire"
         assert certificate.problem.remedy.endswith(": quorate cluster replace-keys --wait")
-        await execute(world, replace_keys, new_change_context(world, "ann", ""))
+        await execute(world, start_key_rotation, new_change_context(world, "ann", ""))
         await nodes.run()
         await certificate.check()
         assert certificate.problem is None

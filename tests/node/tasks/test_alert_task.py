@@ -14,11 +14,11 @@ from loop_clock import leap
 
 from quorate.client.connection import RESPONSE_TIMEOUT_S
 from quorate.control.cluster.alert_receivers import (
-    TEST_TIMEOUT_S,
+    TEST_ALERT_TIMEOUT_S,
     change_receiver,
-    check_receiver,
     create_receiver,
     list_alerts,
+    send_test_alert,
     show_receiver,
 )
 from quorate.core.alerts.cluster_alerts import HOLD_S
@@ -128,9 +128,9 @@ async def test_receiver_that_never_answers_delays_nobody_else(tmp_path: Path) ->
         await asyncio.wait([delivering])
         assert sender.waiting == 0, "a service that stops leaves no message behind"
         world.alert_sender = sender
-        tested = await check_receiver(world, "slow", timeout_s=0.01)
+        tested = await send_test_alert(world, "slow", timeout_s=0.01)
         assert (tested.succeeded, tested.problem) == (False, "no response within 0.01 s")
-        assert TEST_TIMEOUT_S < RESPONSE_TIMEOUT_S, "the answer must come before the client gives up"
+        assert TEST_ALERT_TIMEOUT_S < RESPONSE_TIMEOUT_S, "the answer must come before the client gives up"
 
 
 async def test_one_slow_search_does_not_delay_the_next_alert_for_minutes(tmp_path: Path) -> None:
@@ -168,7 +168,7 @@ async def test_receiver_is_checked_changed_and_tested_and_its_secrets_are_not_sh
         open_now = AlertReceiverChange(target="https://chat.example.org/8", secrets={"url": None})
         await run(world, lambda view, change_context: change_receiver(view, "ops", open_now, change_context))
         assert show_receiver(world, "ops").secrets == ()
-        tested = await check_receiver(world, "ops")
+        tested = await send_test_alert(world, "ops")
         assert (tested.succeeded, world.alert_sender.sent[0][1].state) == (True, "test")
         assert _names(world) == {"ops"}
 

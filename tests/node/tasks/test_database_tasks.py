@@ -20,8 +20,8 @@ from in_memory.task_context import GivenContext
 from quorate.adapters.backup_files import PARTIAL_FILE_MAX_AGE_S, remove_old_backups
 from quorate.control.backup.backup import build_archive, take_backup
 from quorate.control.cluster.properties import change_cluster
-from quorate.control.execution.pagination import WHOLE_LIST
-from quorate.control.history.past_changes import list_history, show_difference
+from quorate.control.execution.pagination import UNPAGINATED_REQUEST
+from quorate.control.history.past_changes import diff_revisions, list_history
 from quorate.control.queries.status import cluster_status
 from quorate.core.housekeeping.history_retention import DAY_S
 from quorate.model import keys
@@ -70,7 +70,7 @@ async def test_old_changes_are_removed_from_the_history_with_their_previous_valu
     token = TokenRecord(created_at="", expires_s=int(world.now_s - 31 * DAY_S))
     await world.put((keys.TOKEN + "h", token), (keys.TOKEN + "i", replace(token, expires_s=int(world.now_s))))
     await pruner.check()
-    left = await list_history(world, WHOLE_LIST, "")
+    left = await list_history(world, UNPAGINATED_REQUEST, "")
     assert [change.record.detail for change in left.changes] == [
         "history_keep_days=3",
         "quarantine_threshold=15",
@@ -79,9 +79,9 @@ async def test_old_changes_are_removed_from_the_history_with_their_previous_valu
     values = await world.store.read(prefixes=(keys.PAST, keys.TOKEN))
     assert len(values.items) == 4
     with pytest.raises(Refused) as caught:
-        await show_difference(world, "3", "", "")
+        await diff_revisions(world, "3", "", "")
     assert caught.value.problems[0].code == "history_forgotten"
-    assert (await show_difference(world, str(left.changes[-1].revision), "", "")).objects
+    assert (await diff_revisions(world, str(left.changes[-1].revision), "", "")).objects
     before = world.engine.engine.revision
     await pruner.check()
     assert world.engine.engine.revision == before, "nothing is left to forget"
@@ -111,7 +111,7 @@ async def test_only_the_present_coordinator_removes_old_history(world: NodeInMem
     context = context_of(world)
     context.store = Late()  # type: ignore[assignment]
     await RetentionTask(context).check()
-    assert (await list_history(world, WHOLE_LIST, "")).total == 1
+    assert (await list_history(world, UNPAGINATED_REQUEST, "")).total == 1
 
 
 # ---------------------------------------------------------------- scheduled backups

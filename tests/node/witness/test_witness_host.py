@@ -22,7 +22,7 @@ from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unauthenticated import MAX_UNAUTHENTICATED_PER_SOURCE
 from quorate.certificates import parse_certificate
-from quorate.control.cluster.users import WARN_DAYS
+from quorate.control.cluster.users import EXPIRY_WARNING_DAYS
 from quorate.core.quorum.member_rollback import RESPONSE_TIMEOUT_S, OlderLog, StartLater
 from quorate.files import key_names
 from quorate.files.log_rotation import MAX_LOG_BYTES
@@ -204,7 +204,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
 ) -> None:
     async with faces_world(tmp_path) as world:
         with monkeypatch.context() as constants:
-            constants.setattr(pki, "NODE_CERT_VALIDITY_DAYS", WARN_DAYS)
+            constants.setattr(pki, "NODE_CERT_VALIDITY_DAYS", EXPIRY_WARNING_DAYS)
             directory = joined(tmp_path)
         before, key = directory.read_record(), (directory.pki / key_names.NODE_KEY).read_bytes()
         async with connections(directory, 1):  # the witness host cannot reach any node

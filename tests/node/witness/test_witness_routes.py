@@ -13,7 +13,7 @@ from in_memory.node_in_memory import make_pki, node_spec
 from real_nodes.cable import Namespace, cable, run
 
 from quorate.adapters.etcd.peers import PeerClient
-from quorate.control.nodes.join_witness import witnessed_node
+from quorate.control.nodes.join_witness import node_info_for_witness
 from quorate.files import key_names
 from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
@@ -48,7 +48,7 @@ def test_route_to_a_node_moves_unless_the_node_itself_answers(
         tls.load_cert_chain(directory / key_names.NODE, directory / key_names.NODE_KEY)
         server = await asyncio.start_server(serve, spec.fabric_address, 0, ssl=None if program == "no tls" else tls)
         port = server.sockets[0].getsockname()[1]
-        node = replace(witnessed_node(spec), addresses={"a": neighbour.own}, peer_port=port)
+        node = replace(node_info_for_witness(spec), addresses={"a": neighbour.own}, peer_port=port)
         peers = PeerClient(tls_context(own.pki))
         async with server, contextlib.aclosing(peers):
             with contextlib.closing(WitnessRoutes(witness.own, peers)) as routes:

@@ -21,7 +21,7 @@ async def take_backup(call: ApiCall[BackupRequest]) -> BackupArchive:
 
     Secrets are included only if the request has a key derived from a passphrase.
     """
-    await execute(call.context, backup.record_backup, call.change_context())
+    await execute(call.context, backup.audit_backup, call.change_context())
     keys = read_keyring_text(call.body.key) if call.body.pass_phrase is not None else None
     reason = call.query.get("reason", "")
     return await backup.take_backup(call.context, call.author, reason, call.body.pass_phrase, keys)
@@ -49,7 +49,7 @@ async def diff_configuration(call: ApiCall[NoInput]) -> Difference:
     """
     query = call.query
     about = query.get("object", "")
-    return await history_reading.show_difference(call.context, query.get("since", ""), query.get("until", ""), about)
+    return await history_reading.diff_revisions(call.context, query.get("since", ""), query.get("until", ""), about)
 
 
 async def revert_change(call: ApiCall[RevertRequest]) -> ChangeResponse:

@@ -18,7 +18,7 @@ from quorate.control.execution.access import Role, require_role
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_resource
-from quorate.control.execution.wait import Condition, all_of
+from quorate.control.execution.wait import WaitCondition, all_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
@@ -238,7 +238,7 @@ def _with_change_index(number: int, problems: Iterable[Problem]) -> list[Problem
     return [replace(one, where=f"changes.{number}.{one.where}".rstrip(".")) for one in problems]
 
 
-def _all_met(view: ClusterView, parts: list[_BatchItem], done: list[ChangeResult]) -> Condition:
+def _all_met(view: ClusterView, parts: list[_BatchItem], done: list[ChangeResult]) -> WaitCondition:
     """Return the condition that every change has taken effect.
 
     On a retried request, the results of the committed changes are no longer known. Group changes are then resolved by

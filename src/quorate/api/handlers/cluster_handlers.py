@@ -12,7 +12,7 @@ from quorate.control.execution import wait
 from quorate.control.execution.access import Role
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
-from quorate.control.execution.read_context import as_of, copy_context
+from quorate.control.execution.read_context import cache_freshness, freeze_context
 from quorate.control.groups import checkpoints, dependency_changes
 from quorate.control.queries import availability, incidents, properties, quorum
 from quorate.control.queries.stale_data import stale_data_problem
@@ -43,11 +43,11 @@ async def who_am_i(call: ApiCall[NoInput]) -> views.WhoAmI:
         name=call.caller.name,
         role=role.name.lower(),
         node=node_name(call.context.view, call.context.node),
-        as_of=as_of(call.context),
+        as_of=cache_freshness(call.context),
         outdated=stale_data_problem(call.context),
         certificate_expires_s=known.record.expires_s if known is not None else 0,
         certificate_renews=known is not None and known.record.is_renewable,
-        endpoints=users.endpoints(call.context.view),
+        endpoints=users.api_endpoint_urls(call.context.view),
         servers=users.server_key_hashes(call.context.view),
         authority=call.context.signer.node_ca() if known is not None else "",
         time_s=call.context.wall_time_s(),
@@ -98,7 +98,7 @@ async def destroy_cluster(call: ApiCall[DestroyRequest]) -> ChangeResponse:
 
 def _with_nodes_still_up(context: Context, changed: ChangeResponse) -> ChangeResponse:
     return (
-        replace(changed, problems=cluster_stop.still_up_warnings(context.view))
+        replace(changed, problems=cluster_stop.running_node_warnings(context.view))
         if changed.outcome == "pending"
         else changed
     )
@@ -138,14 +138,14 @@ async def list_properties(call: ApiCall[NoInput]) -> PropertyList:
     `kind` selects a kind of object, and `object` selects one object.
     """
     context, kind, name = call.context, call.query.get("kind", ""), call.query.get("object", "")
-    numerous = await in_thread(properties.bulk_properties, copy_context(context, context.types), kind, name)
+    numerous = await in_thread(properties.bulk_properties, freeze_context(context, context.types), kind, name)
     return properties.list_properties(context, kind, name, numerous)
 
 
 async def can_depend(call: ApiCall[NoInput]) -> DependencyResponse:
     """Check whether a resource can depend on the resource in `on`. Nothing is changed."""
     context, other = call.context, call.query.get("on", "")
-    return dependency_changes.can_depend(context.view, call.name, other, call.change_context())
+    return dependency_changes.check_new_dependency(context.view, call.name, other, call.change_context())
 
 
 async def remove_checkpoint(call: ApiCall[NoInput]) -> ChangeResponse:

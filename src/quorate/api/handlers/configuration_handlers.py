@@ -16,15 +16,15 @@ from quorate.api.handlers.preflight_handlers import (
     find_already_running,
 )
 from quorate.api.inputs import truncate_problems
-from quorate.control.configuration.apply import apply_configuration, compare_configuration, type_violations
-from quorate.control.configuration.commands import FileInput
-from quorate.control.configuration.export import current_configuration, desired_state, secret_commands
+from quorate.control.configuration.apply import apply_configuration, compare_configuration, validate_resource_properties
+from quorate.control.configuration.commands import ApplyInput
+from quorate.control.configuration.export import commands_to_set_secrets, desired_state, export_configuration
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, with_spec_order_guard
 from quorate.control.execution.lookup import find_resource
-from quorate.control.execution.read_context import as_of, copy_context, not_formed_error
-from quorate.control.groups.already_running import RunningOn
+from quorate.control.execution.read_context import cache_freshness, freeze_context, not_formed_error
+from quorate.control.groups.already_running import RunningProbeResult
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -51,18 +51,18 @@ async def export_configuration_file(call: ApiCall[NoInput]) -> ConfigurationText
     context, view = call.context, call.context.view
     if view.cluster is None:
         raise not_formed_error(context)
-    found = current_configuration(view, context.types, call.query.get("managed_by"), states=call.flag("states"))
+    found = export_configuration(view, context.types, call.query.get("managed_by"), states=call.flag("states"))
     comments = [
         f"Configuration of cluster {view.cluster.record.name}.",
         "Change this file, look at the plan, and then let the cluster follow:",
         "  quorate apply -f FILE --dry-run",
         "  quorate apply -f FILE",
     ]
-    notes = secret_commands(view, found)
+    notes = commands_to_set_secrets(view, found)
     if notes:
         comments += ["", "The values of secrets are not in this file. These commands set them:"]
         comments += [f"  {note}" for note in notes]
-    return ConfigurationText(as_of=as_of(context), text=write_file(found, comments))
+    return ConfigurationText(as_of=cache_freshness(context), text=write_file(found, comments))
 
 
 async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> ConfigurationDifference:
@@ -72,7 +72,7 @@ async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> Con
         raise Refused(_with_line_numbers(content, content.problems))
     objects, problems = compare_configuration(call.context.view, wanted, call.step_context())
     shown = truncate_problems(_with_line_numbers(content, problems))
-    return ConfigurationDifference(as_of=as_of(call.context), objects=objects, problems=shown)
+    return ConfigurationDifference(as_of=cache_freshness(call.context), objects=objects, problems=shown)
 
 
 async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> ChangeResponse:
@@ -83,8 +83,8 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
     wanted, content = await context.workers["plans"].run(read_configuration, call.body.text)
     violations = dict[str, Sequence[Problem]]()
     if not call.flag("ignore_agent"):
-        view = copy_context(context).view
-        violations = await in_thread(type_violations, view, wanted, context.types)
+        view = freeze_context(context).view
+        violations = await in_thread(validate_resource_properties, view, wanted, context.types)
         for name, entry in (
             (full_name(g, n), e) for g, group in wanted.groups.items() for n, e in group.resources.items()
         ):
@@ -99,14 +99,14 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
                 ]
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
-    given = FileInput(
+    given = ApplyInput(
         wanted, not content.problems, call.body.secrets, violations, absent, await _already_running(call, wanted)
     )
     return await _plan_and_commit(call, given, content)
 
 
 async def _plan_and_commit(
-    call: ApiCall[ConfigurationRequest], given: FileInput, content: FileContent
+    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: FileContent
 ) -> ChangeResponse:
     """Apply one configuration file at a time, because each commit invalidates all other plans."""
     try:
@@ -123,12 +123,12 @@ async def _plan_and_commit(
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
 
-async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningOn]:
+async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningProbeResult]:
     """Return where the file's new resources are already running, by `GROUP/NAME`.
 
     Groups that stay offline are skipped: an imported file is applied while the old cluster still runs them.
     """
-    view, found = call.context.view, dict[str, RunningOn]()
+    view, found = call.context.view, dict[str, RunningProbeResult]()
     for group_name, group in wanted.groups.items():
         spec = view.find(view.groups, group_name)
         state = group.state or (desired_state(view, spec.id) if spec is not None else "offline")
@@ -139,7 +139,7 @@ async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configur
     return found
 
 
-def _states_reached(view: ClusterView, done: ChangeResult) -> wait.Condition:
+def _states_reached(view: ClusterView, done: ChangeResult) -> wait.WaitCondition:
     groups = [one.key.removeprefix(keys.INTENT_GROUP) for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]
     return wait.all_of([wait.until_desired_state(view, group) for group in groups])
 
@@ -149,7 +149,7 @@ class _PlanOutdated(Exception):
 
 
 async def _plan(
-    call: ApiCall[ConfigurationRequest], given: FileInput, content: FileContent
+    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: FileContent
 ) -> Transaction[ChangeResult]:
     """Return the transaction that applies the file. Raise Refused with all problems.
 
@@ -159,11 +159,11 @@ async def _plan(
     lent = replace(
         call.change_context(), types=by_reference(context.types), secret_keys=by_reference(context.secret_keys)
     )
-    return await context.workers["plans"].run(_make_plan, copy_context(context).view, given, content, lent)
+    return await context.workers["plans"].run(_make_plan, freeze_context(context).view, given, content, lent)
 
 
 def _make_plan(
-    view: ClusterView, given: FileInput, content: FileContent, change_context: ChangeContext
+    view: ClusterView, given: ApplyInput, content: FileContent, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     try:
         change = apply_configuration(view, given, change_context)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from quorate.api.call import ApiCall
-from quorate.control.groups.adoption import data_lineage, database_of
+from quorate.control.groups.adoption import data_lineage, database_resource_of
 from quorate.core.group_run.unmanaged import unmanaged_server_errors
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -20,7 +20,7 @@ async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> Datab
     A restore only creates a new data directory. The database uses it after a separate `adopt` request.
     """
     context, request = call.context, call.body
-    spec = database_of(context.view, request.group)
+    spec = database_resource_of(context.view, request.group)
     if request.will_adopt and (
         servers := unmanaged_server_errors(context.view, spec.id)
     ):  # their commits are not archived

@@ -35,7 +35,7 @@ async def _check_drill(call: ApiCall[NewDrill]) -> list[Problem]:
     """Return the reasons against starting the drill now. Runs in a worker: the simulation takes a second."""
     context = call.context
     current, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
-    drill = drills.requested_drill(current, call.body, call.change_context())
+    drill = drills.build_drill(current, call.body, call.change_context())
     return await call.worker.run(_find_violations, current, drill, wall_s)
 
 

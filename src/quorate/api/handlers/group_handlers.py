@@ -15,14 +15,14 @@ from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete
 from quorate.control.execution.clone_rules import clone_problems
-from quorate.control.execution.executor import execute, start_change
-from quorate.control.execution.lookup import find_group, find_node, find_resource, require
-from quorate.control.execution.steady_start import NEW_CHECK_S, wait_for_new_checks
+from quorate.control.execution.executor import commit_command, execute
+from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, find_resource
+from quorate.control.execution.steady_start import FIRST_HEALTH_CHECK_WAIT_S, wait_for_new_health_checks
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
 from quorate.control.groups import resource_definition
 from quorate.control.groups.resource_maintenance import set_resource_maintenance
-from quorate.control.groups.start_on_node import start_group_on
+from quorate.control.groups.start_on_node import start_group_on_node
 from quorate.control.history import set_properties as several
 from quorate.control.queries import resource_types
 from quorate.core.view.cluster_view import ClusterView
@@ -64,7 +64,7 @@ async def start_group(call: ApiCall[NoInput]) -> ChangeResponse:
         )
     target = find_node(call.context.view, to, [], "to")
     return await call.run_change(
-        lambda view, change_context: start_group_on(
+        lambda view, change_context: start_group_on_node(
             view, call.name, to, change_context, ignore_locked=ignore, ignore_start_order=now
         ),
         lambda _, done: wait.until_group_online(done.id, target.node if target is not None else 0, done.operation),
@@ -109,14 +109,14 @@ async def destroy_group(call: ApiCall[NoInput]) -> ChangeResponse:
     ignore = call.flag("ignore_locked")
 
     def take_offline(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-        deletion = [delete(keys.SPEC_GROUP + require(find_group, view, call.name).id)]
+        deletion = [delete(keys.SPEC_GROUP + find_or_refuse(find_group, view, call.name).id)]
         if problems := clone_problems(view, deletion, change_context.types):
             raise Refused(problems)  # otherwise the group would be stopped but not deleted
         return groups.stop_group(view, call.name, change_context, ignore_locked=ignore)
 
     if call.is_preview and not take_offline(call.context.view, call.change_context()).writes:
         return await _delete(call, call.name)  # a preview of `take_offline` would not show the deletion
-    begun = await start_change(call.context, take_offline, call.step_context())
+    begun = await commit_command(call.context, take_offline, call.step_context())
     done = begun.result
     outcome = await wait.wait_for(call.context, wait.until_group_offline(done.id), timeout_s, begun.revision)
     if outcome != "done":
@@ -181,7 +181,7 @@ async def change_resource(call: ApiCall[ResourceChange]) -> ChangeResponse:
     now = call.context.view.resources.get(response.id)
     if now is None or check_id_of(now.record) == check_before:
         return response
-    found = await wait_for_new_checks(call.context, response.id, NEW_CHECK_S, until_passed=False)
+    found = await wait_for_new_health_checks(call.context, response.id, FIRST_HEALTH_CHECK_WAIT_S, until_passed=False)
     return replace(response, warnings=(*response.warnings, *found))
 
 
@@ -190,8 +190,10 @@ async def set_properties(call: ApiCall[SetPropertiesRequest]) -> ChangeResponse:
     """Set properties of several objects atomically."""
     violations = dict[str, list[Problem]]()
     if not call.flag("ignore_agent"):
-        violations = await in_thread(several.type_violations, call.context.view, call.context.types, call.body)
-        for name, spec, given in several.changed_resources(call.context.view, call.context.types, call.body):
+        violations = await in_thread(
+            several.validate_resource_properties, call.context.view, call.context.types, call.body
+        )
+        for name, spec, given in several.resource_property_changes(call.context.view, call.context.types, call.body):
             violations[name] = [*violations.get(name, ()), *await check_properties(call, spec.type, given, spec)]
     return await call.run_change(
         lambda view, change_context: several.set_properties(view, call.body, change_context, violations=violations)
@@ -224,5 +226,5 @@ async def register_type(call: ApiCall[TypeCode]) -> ChangeResponse:
             await in_thread(types.read_code, name, call.body.code)
     response = await call.run_change(command, lambda _, done: registered_types.until_type_distributed(done.id))
     return replace(
-        response, warnings=(*response.warnings, *resource_types.unusable_type_problems(call.context.view, name))
+        response, warnings=(*response.warnings, *resource_types.unusable_type_warnings(call.context.view, name))
     )

@@ -73,7 +73,7 @@ async def join_as_node(call: ApiCall[EnrolmentRequest]) -> EnrolmentResponse:
     def command(
         view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext
     ) -> Transaction[enrolment.JoinResult]:
-        return enrolment.enroll(view, call.body, snapshot.get(key), key_hash, change_context)
+        return enrolment.enroll_node(view, call.body, snapshot.get(key), key_hash, change_context)
 
     change_context = new_change_context(context, f"machine {call.body.name}", "join")
     enrolled = await execute_with_snapshot(context, (key,), command, change_context)
@@ -93,7 +93,7 @@ async def join_as_witness(call: ApiCall[WitnessRequest]) -> WitnessResponse:
 
     def command(
         view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext
-    ) -> Transaction[witnesses.WitnessedCluster]:
+    ) -> Transaction[witnesses.WitnessEnrollmentResult]:
         return witnesses.enroll_witness(view, call.body, snapshot.get(key), key_hash, change_context)
 
     change_context = new_change_context(context, f"machine {call.body.name}", "witness join")
@@ -117,7 +117,7 @@ async def renew_witness_keys(call: ApiCall[WitnessKeysRequest]) -> WitnessKeys:
     key_hash = context.signer.request_key_hash(request)
 
     def command(view: ClusterView, change_context: ChangeContext) -> Transaction[EnrolledWitness]:
-        return witnesses.record_witness_keys(view, key_hash, call.body.key_progress, change_context)
+        return witnesses.record_witness_key_status(view, key_hash, call.body.key_progress, change_context)
 
     witness = await execute(context, command, new_change_context(context, "a witness", ""))
     certificate, authorities, key_progress = context.signer.witness_keys(request, witness.name, witness.address)

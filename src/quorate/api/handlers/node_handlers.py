@@ -9,7 +9,7 @@ from quorate.control.cluster import replace_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
-from quorate.control.execution.lookup import find_node, require
+from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.nodes import confirm_off as confirming
 from quorate.control.nodes import evict as evicting
 from quorate.control.nodes import fence_node as fencing
@@ -71,7 +71,7 @@ async def confirm_powered_off(call: ApiCall[ConfirmOffRequest]) -> ChangeRespons
     report = call.context.report()
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
     return await call.run_change(
-        lambda view, change_context: confirming.confirm_off(view, call.name, call.body, heard, change_context),
+        lambda view, change_context: confirming.confirm_node_off(view, call.name, call.body, heard, change_context),
         lambda view, done: wait.until_node_stopped(changed_node_number(view, done)),
     )
 
@@ -79,7 +79,7 @@ async def confirm_powered_off(call: ApiCall[ConfirmOffRequest]) -> ChangeRespons
 async def fence_node(call: ApiCall[NoInput]) -> ChangeResponse:
     """Power off a node with its fence devices. Its groups fail over as after a power loss."""
     context = call.context
-    node = require(find_node, context.view, call.name)
+    node = find_or_refuse(find_node, context.view, call.name)
     is_repeated = call.committed is not None  # the machine may have rebooted since
     recorded = await call.run_change(
         lambda view, change_context: fencing.record_fence_request(view, call.name, context.node, change_context)
@@ -103,13 +103,13 @@ async def evict_node(call: ApiCall[EvictRequest]) -> ChangeResponse:
     )
 
 
-def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.Condition:
+def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.WaitCondition:
     return wait.until_node_evicted(changed_node_number(view, done))
 
 
 async def list_node_paths(call: ApiCall[NoInput]) -> NodePaths:
     """Return from which nodes this node receives heartbeats on each network, with latency and packet loss."""
-    return path_views.node_paths(call.context)
+    return path_views.local_heartbeat_paths(call.context)
 
 
 async def list_paths(call: ApiCall[NoInput]) -> PathMatrix:
@@ -125,5 +125,5 @@ async def list_paths(call: ApiCall[NoInput]) -> PathMatrix:
         except CorruptData:
             return None
 
-    responses = await asyncio.gather(*(query(node) for node in path_views.peers_up(call.context)))
+    responses = await asyncio.gather(*(query(node) for node in path_views.running_peers(call.context)))
     return path_views.path_matrix(call.context, [one for one in responses if one is not None])

@@ -8,9 +8,9 @@ from typing import Any, Final
 
 from quorate.api.call import ApiCall
 from quorate.control.execution.executor import TemporarilyRefused
-from quorate.control.groups.already_running import RunningOn
+from quorate.control.groups.already_running import RunningProbeResult
 from quorate.control.groups.replicated_disks import disks_by_device
-from quorate.control.groups.value_preflight import preflight_problems, preflight_values
+from quorate.control.groups.value_preflight import preflight_problems, properties_for_preflight
 from quorate.control.queries import can_run as checks
 from quorate.core.placement.replicas import possible_nodes
 from quorate.core.view.reasons import node_name
@@ -42,8 +42,8 @@ async def run_preflight(call: ApiCall[CanRunRequest]) -> CanRunResponse:
     """
     context, request = call.context, call.body
     await in_thread(context.types.why_unusable, request.type)  # reloads the type
-    preflight, nodes = checks.build_preflight(context, request)
-    return checks.show_preflight(context, request, preflight, await _query_nodes(call, preflight, nodes))
+    preflight, nodes = checks.build_preflight_request(context, request)
+    return checks.merge_preflight_results(context, request, preflight, await _query_nodes(call, preflight, nodes))
 
 
 async def check_properties(
@@ -51,7 +51,11 @@ async def check_properties(
 ) -> list[Problem]:
     """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
-    if manifest is None or not manifest.tries_values or (values := preflight_values(manifest, given, current)) is None:
+    if (
+        manifest is None
+        or not manifest.tries_values
+        or (values := properties_for_preflight(manifest, given, current)) is None
+    ):
         return []
     preflight = PreflightRequest(type=manifest.name, properties=values, is_patient=True)
     owners = possible_nodes(view, current) if current is not None else sorted(view.nodes)
@@ -66,11 +70,13 @@ async def check_disks(call: ApiCall[Any], new: CanRunRequest) -> list[Problem]:
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
         return []
     try:
-        preflight, nodes = checks.build_preflight(call.context, new)
+        preflight, nodes = checks.build_preflight_request(call.context, new)
     except Refused:  # the change itself reports the invalid request
         return []
     responses = await _query_nodes(call, replace(preflight, is_patient=True), nodes)
-    failed = [one for one in checks.show_preflight(call.context, new, preflight, responses).checks if not one.passed]
+    failed = [
+        one for one in checks.merge_preflight_results(call.context, new, preflight, responses).checks if not one.passed
+    ]
     if device_of(preflight.properties.get("minor")) in disks_by_device(call.context.view):
         failed = [one for one in failed if one.property != "minor"]  # the change names the resource and a free number
     places = ("type" if one.property == "type" else f"properties.{one.property}" for one in failed)
@@ -123,22 +129,22 @@ async def check_systemd_unit(
     return violations
 
 
-async def find_already_running(call: ApiCall[Any], new: CanRunRequest) -> RunningOn:
+async def find_already_running(call: ApiCall[Any], new: CanRunRequest) -> RunningProbeResult:
     """Return the nodes on which a new resource's service already runs, if its type forbids two instances."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
-        return RunningOn()
+        return RunningProbeResult()
     found_on, silent = set[str](), None
     for _ in range(MAX_PREFLIGHT_ATTEMPTS):
         try:
             response = await run_preflight(replace(call, body=replace(new, possible_owners=())))
         except Refused:  # the change itself reports the invalid request
-            return RunningOn()
+            return RunningProbeResult()
         found_on.update(node for one in response.checks if one.code == NOT_RUNNING for node in one.failed_on)
         silent = tuple(node for node in response.silent if silent is None or node in silent)
         if not silent:
             break
-    return RunningOn(tuple(sorted(found_on)), silent or ())
+    return RunningProbeResult(tuple(sorted(found_on)), silent or ())
 
 
 async def _gather_responses(

@@ -8,7 +8,7 @@ from typing import Final
 from quorate.api.call import ApiCall, NoInput
 from quorate.api.inputs import parse_limit_parameter
 from quorate.control.cluster import alert_receivers
-from quorate.control.execution.lookup import find_instance_resource, parse_uint, require
+from quorate.control.execution.lookup import find_instance_resource, find_or_refuse, parse_uint
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
@@ -44,7 +44,7 @@ async def collect_resource_log(call: ApiCall[NoInput]) -> ResourceLog:
     `after` is the cursor from an earlier response. It holds one timestamp per node, because clocks can differ.
     """
     context, view = call.context, call.context.view
-    named = require(find_instance_resource, view, call.name).id
+    named = find_or_refuse(find_instance_resource, view, call.name).id
     resource, limit = stored_id(named), parse_limit_parameter(call.query.get("limit")) or DEFAULT_LOG_LINES
     pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
     after_us = {parse_uint(node): parse_uint(at_us) or 0 for node, _, at_us in pairs}
@@ -80,4 +80,4 @@ async def collect_resource_log(call: ApiCall[NoInput]) -> ResourceLog:
 
 async def send_test_alert(call: ApiCall[NoInput]) -> AlertTest:
     """Send a test message to an alert receiver, from the node that handles the request."""
-    return await alert_receivers.check_receiver(call.context, call.name)
+    return await alert_receivers.send_test_alert(call.context, call.name)

@@ -9,7 +9,7 @@ from quorate.api.call import ApiCall, NoInput
 from quorate.api.sign_in import TOKEN_BYTES, hash_new_password
 from quorate.control.cluster import sessions, users
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknown, TemporarilyRefused, execute
+from quorate.control.execution.executor import MAX_COMMIT_ATTEMPTS, ChangeOutcomeUnknown, TemporarilyRefused, execute
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model.problems import Refused, error
@@ -66,9 +66,9 @@ async def revoke_user(call: ApiCall[NoInput]) -> ChangeResponse:
     if "follow" in call.query:
         return response
     with contextlib.suppress(TemporarilyRefused):  # its response would claim that nothing changed
-        for _ in range(MAX_ATTEMPTS):
+        for _ in range(MAX_COMMIT_ATTEMPTS):
             rest = await execute(
-                call.context, lambda view, at: users.revoke_remaining(view, name, at), call.step_context()
+                call.context, lambda view, at: users.revoke_remaining_access(view, name, at), call.step_context()
             )
             if not rest.changed:
                 return response
@@ -81,7 +81,9 @@ async def create_sign_in_link(call: ApiCall[NoInput]) -> SignInLinkResponse:
     own = sessions.token_hash(code)
     await execute(
         call.context,
-        lambda view, change_context: sessions.create_link(view, call.caller, call.context.node, own, change_context),
+        lambda view, change_context: sessions.create_sign_in_link(
+            view, call.caller, call.context.node, own, change_context
+        ),
         call.change_context(),
     )
     return SignInLinkResponse(code=code, lasts_s=LINK_TTL_S, addresses=_console_addresses(call.context))
@@ -101,6 +103,6 @@ def _sign_certificate(context: Context, record: UserCertificate, request: str) -
         authority=ca,
         cluster=view.cluster.record.name if view.cluster is not None else "",
         servers=users.server_key_hashes(view),
-        endpoints=users.endpoints(view),
+        endpoints=users.api_endpoint_urls(view),
         expires_at=format_rfc3339(record.expires_s),
     )

@@ -11,8 +11,8 @@ import contextlib
 from quorate.api.call import ApiCall, NoInput
 from quorate.api.handlers.node_handlers import list_paths
 from quorate.control.execution.read_context import run_in_thread
-from quorate.control.queries.paths import peers_up
-from quorate.control.queries.validation import joining_refusals, validation_report
+from quorate.control.queries.paths import running_peers
+from quorate.control.queries.validation import join_problems_by_machine, validation_report
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -48,7 +48,7 @@ async def validate_cluster(call: ApiCall[NoInput]) -> ValidationReport:
             clocks_s[node.name] = facts.wall_time_s - context.wall_time_s()
         return facts
 
-    others, own_name = peers_up(context), node_name(context.view, context.node)
+    others, own_name = running_peers(context), node_name(context.view, context.node)
     own, paths, responses = await asyncio.gather(
         context.machine_facts(LOCAL_ETCD_WAIT_S), list_paths(call), asyncio.gather(*map(query, others))
     )
@@ -65,7 +65,7 @@ async def validate_joining_machines(call: ApiCall[JoiningCheck]) -> JoiningRespo
     Nothing is changed. `quorate validate --join` measures the opposite direction.
     """
     context, plan = call.context, call.body.plan
-    refusals = joining_refusals(context, call.body.machines)
+    refusals = join_problems_by_machine(context, call.body.machines)
     sent: dict[str, SentProbes] = {}
 
     async def query(node: NodeSpec) -> None:
@@ -83,7 +83,7 @@ async def validate_joining_machines(call: ApiCall[JoiningCheck]) -> JoiningRespo
             with contextlib.suppress(CorruptData):
                 sent[node.name] = decode(response, SentProbes, node.name)
 
-    await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *peers_up(context))))
+    await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *running_peers(context))))
     return JoiningResponse(refusals=refusals, sent=sent)
 
 

@@ -20,7 +20,7 @@ from typing import Final
 from quorate.adapters.http_connection import RequestTimeoutProtocol
 from quorate.api.listeners.unauthenticated import UnauthenticatedConnections
 from quorate.certificates import parse_certificate
-from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
+from quorate.control.execution.access import ANONYMOUS_CALLER, CONSOLE_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue
 from quorate.runtime.overriding import override
 
@@ -125,20 +125,20 @@ class AuthenticatingProtocol(RequestTimeoutProtocol):
 
     def _identify_caller(self, transport: asyncio.Transport) -> Caller:
         if self.from_console:
-            return CONSOLE
+            return CONSOLE_CALLER
         tls = transport.get_extra_info("ssl_object")
         if tls is not None:
             certificate = tls.getpeercert(binary_form=True)
             if certificate is None or self.caller_with_key is None:
-                return UNKNOWN_CALLER
+                return ANONYMOUS_CALLER
             try:
                 key = parse_certificate(certificate).key_hash
             except ValueError:  # TLS accepts some certificates that the library rejects
-                return UNKNOWN_CALLER
+                return ANONYMOUS_CALLER
             return self.caller_with_key(key)
         peer = transport.get_extra_info("socket")
         if peer is None or peer.family != socket.AF_UNIX:
-            return UNKNOWN_CALLER
+            return ANONYMOUS_CALLER
         user_id = peer_uid(peer)
         try:
             user_name = pwd.getpwuid(user_id).pw_name

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.control.backup.secrets import secrets_for_backup
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.core.view.cluster_view import ClusterView
@@ -26,38 +26,42 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
 
-READ_TIMEOUT_S: Final = 15.0
-EXCLUDED_PREFIXES: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
+BACKUP_READ_TIMEOUT_S: Final = 15.0
+EXCLUDED_KEY_PREFIXES: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
 """Key prefixes that are excluded from backups."""
 
 
 async def take_backup(
-    context: Context, author: str, reason: str, form: ScryptParameters | None = None, keys: SecretKeys | None = None
+    context: Context,
+    author: str,
+    reason: str,
+    kdf_parameters: ScryptParameters | None = None,
+    keys: SecretKeys | None = None,
 ) -> BackupArchive:
     """Return the whole cluster database as an archive. Raises Refused or TemporarilyRefused.
 
-    Secrets are encrypted with `keys`, which scrypt derived from the passphrase with the parameters `form`. Without
+    Secrets are encrypted with `keys`, which scrypt derived from the passphrase with the parameters `kdf_parameters`. Without
     `keys`, secret values are omitted.
     """
     cluster = cluster_record(context.view).record
-    snapshot = await read_store(context, prefixes=("",), timeout_s=READ_TIMEOUT_S)
+    snapshot = await read_store(context, prefixes=("",), timeout_s=BACKUP_READ_TIMEOUT_S)
     snapshot = replace(
-        snapshot, items=tuple(item for item in snapshot.items if not item.key.startswith(EXCLUDED_PREFIXES))
+        snapshot, items=tuple(item for item in snapshot.items if not item.key.startswith(EXCLUDED_KEY_PREFIXES))
     )
     node, at = node_name(context.view, context.node), context.wall_time()
 
     def work() -> BackupArchive:
         items, missing = secrets_for_backup(snapshot.items, context.secret_keys, keys)
-        return build_archive(replace(snapshot, items=items), cluster, node, at, author, reason, form, missing)
+        return build_archive(replace(snapshot, items=items), cluster, node, at, author, reason, kdf_parameters, missing)
 
     return await in_thread(work)
 
 
-def record_backup(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def audit_backup(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Build a transaction that records in the audit log who took a backup, since backups are sensitive."""
     cluster = cluster_record(view).record
     change = Transaction((), (), ChangeResult(id=cluster.id, name=cluster.name))
-    return audited(change, change_context, "back up", "cluster")
+    return with_audit(change, change_context, "back up", "cluster")
 
 
 def build_archive(
@@ -67,7 +71,7 @@ def build_archive(
     at: str,
     author: str,
     reason: str,
-    form: ScryptParameters | None = None,
+    kdf_parameters: ScryptParameters | None = None,
     missing: tuple[str, ...] = (),
 ) -> BackupArchive:
     """Build a backup archive, with its manifest, from a snapshot of the store."""
@@ -87,7 +91,7 @@ def build_archive(
         entries=len(entries),
         size_bytes=len(lines),
         sha256=entries_digest(lines),
-        pass_phrase=form,
+        pass_phrase=kdf_parameters,
         missing_secrets=missing,
     )
     return BackupArchive(manifest=manifest, archive=write_archive(manifest, lines))

@@ -11,18 +11,22 @@ import contextlib
 from typing import Final
 
 from quorate.control.backup.restore_checkpoints import checkpoint_warnings, restore_checkpoint_files
-from quorate.control.backup.restore_checks import object_problems, type_problems, unloaded_type_warnings
-from quorate.control.backup.restore_nodes import kept_setting_warnings, lost_label_problems
+from quorate.control.backup.restore_checks import (
+    unloaded_type_warnings,
+    validate_backup_objects,
+    validate_with_custom_types,
+)
+from quorate.control.backup.restore_nodes import lost_label_problems, unrestored_setting_warnings
 from quorate.control.backup.restore_plan import (
     RestoreBatchResult,
-    RestoreUnit,
-    busy_groups,
+    RestoreChangeSet,
+    build_restore_batch,
     cluster_setting_problems,
     find_differences,
     groups_left_offline,
-    next_units,
+    groups_to_stop,
+    next_batch,
     removal_problems,
-    restore_batch,
 )
 from quorate.control.backup.restore_selection import BackupContents, read_contents, translate_node_numbers
 from quorate.control.backup.secrets import restore_secrets
@@ -32,10 +36,10 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import (
     ChangeOutcomeUnknown,
     TemporarilyRefused,
+    commit_command,
     execute,
     execute_with_snapshot,
     new_change_context,
-    start_change,
 )
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import until_group_offline as until_offline
@@ -55,9 +59,9 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import read_archive
 
-OFFLINE_TIMEOUT_S: Final = 60.0
-MAX_PARTS: Final = 1000
-CHANGE_ERRORS: Final = (Refused, TemporarilyRefused, ChangeOutcomeUnknown)
+GROUP_STOP_TIMEOUT_S: Final = 60.0
+MAX_RESTORE_BATCHES: Final = 1000
+COMMAND_ERRORS: Final = (Refused, TemporarilyRefused, ChangeOutcomeUnknown)
 
 
 async def restore(
@@ -82,20 +86,20 @@ async def restore(
     own_keys = context.secret_keys
     problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
     problems += cluster_setting_problems(context.view, wanted)
-    problems += kept_setting_warnings(context.view, wanted, same_cluster=same)
+    problems += unrestored_setting_warnings(context.view, wanted, same_cluster=same)
     problems += checkpoint_warnings(context.view, wanted, same_cluster=same)
-    problems += [] if request.confirmed or request.force else _others_up(context)
+    problems += [] if request.confirmed or request.force else _other_nodes_up_problems(context)
     if request.preview:
         problems += unloaded_type_warnings(wanted, context.types)
     elif not has_errors(problems):
-        problems += await in_thread(type_problems, wanted, context.types)
+        problems += await in_thread(validate_with_custom_types, wanted, context.types)
 
-    def current_differences(view: ClusterView) -> list[RestoreUnit]:
+    def current_differences(view: ClusterView) -> list[RestoreChangeSet]:
         return find_differences(view, wanted, same_cluster=same, restore_group_states=request.restore_group_states)
 
     found = current_differences(context.view)
-    busy = busy_groups(context.view, found)
-    problems += _busy(busy, force=request.force) + removal_problems(context.view, found)
+    busy = groups_to_stop(context.view, found)
+    problems += _running_group_problems(busy, force=request.force) + removal_problems(context.view, found)
     problems += lost_label_problems(context.view, wanted, frozenset(group.id for group in busy))
     manifest = backup.manifest
     response = RestoreResult(
@@ -113,13 +117,13 @@ async def restore(
         view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext
     ) -> Transaction[RestoreBatchResult]:
         left = current_differences(view)
-        busy_now = busy_groups(view, left)
-        prevented = _busy(busy_now, force=False) + removal_problems(view, left)
+        busy_now = groups_to_stop(view, left)
+        prevented = _running_group_problems(busy_now, force=False) + removal_problems(view, left)
         prevented += lost_label_problems(view, wanted, frozenset())
         if prevented:
             raise Refused(prevented)
         return (
-            restore_batch(left, snapshot, change_context, cluster, detail)
+            build_restore_batch(left, snapshot, change_context, cluster, detail)
             if left
             else Transaction((), (), RestoreBatchResult())
         )
@@ -129,8 +133,8 @@ async def restore(
     try:
         await _take_offline(context, previous, author, reason or "restore of a backup")
         await restore_checkpoint_files(context, wanted, same_cluster=same)
-        for parts in range(MAX_PARTS):
-            names = tuple(key for unit in next_units(current_differences(context.view)) for key in unit.names)
+        for parts in range(MAX_RESTORE_BATCHES):
+            names = tuple(key for unit in next_batch(current_differences(context.view)) for key in unit.names)
             done = await execute_with_snapshot(context, names, command, new_change_context(context, author, reason))
             if not done.items:
                 offline = groups_left_offline(context.view, found)
@@ -139,7 +143,7 @@ async def restore(
                 return replace(response, left_offline=names_offline, items=items, parts=parts, problems=tuple(problems))
             items += done.items
         raise TemporarilyRefused(Refused([error("restore_unfinished")]))
-    except CHANGE_ERRORS as failed:
+    except COMMAND_ERRORS as failed:
         stopped = [group for group, intent in previous if _was_stopped(context.view, group.id, intent)]
         failed.problems += tuple(_offline_warnings(stopped))
         raise
@@ -152,16 +156,16 @@ def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, li
         raise Refused([error("backup_damaged", where="archive", problem=damaged)]) from damaged
     problems: list[Problem] = []
     wanted = read_contents(backup, problems)
-    return backup, wanted, problems + object_problems(backup, wanted, types)
+    return backup, wanted, problems + validate_backup_objects(backup, wanted, types)
 
 
-def _others_up(context: Context) -> list[Problem]:
+def _other_nodes_up_problems(context: Context) -> list[Problem]:
     """Require confirmation if other nodes are up, because the restore affects their users (CLUSTER_NODE_UP)."""
     others = [node_name(context.view, node) for node in sorted(context.view.authority.up()) if node != context.node]
     return [error("cluster_node_up", where="cluster", override="--yes", nodes=", ".join(others))] if others else []
 
 
-def _busy(groups: list[GroupSpec], *, force: bool) -> list[Problem]:
+def _running_group_problems(groups: list[GroupSpec], *, force: bool) -> list[Problem]:
     if force:
         return [warning("group_goes_offline", where=group.name, group=group.name) for group in groups]
     return [
@@ -184,23 +188,25 @@ async def _take_offline(
     try:
         for group, _ in previous:
             await _stop(context, group, new_change_context(context, author, reason))
-    except CHANGE_ERRORS:
+    except COMMAND_ERRORS:
         for group, intent in previous:
-            with contextlib.suppress(*CHANGE_ERRORS):
-                await _start_again(context, group, intent, new_change_context(context, author, "the restore failed"))
+            with contextlib.suppress(*COMMAND_ERRORS):
+                await _restore_desired_state(
+                    context, group, intent, new_change_context(context, author, "the restore failed")
+                )
         raise
 
 
 async def _stop(context: Context, group: GroupSpec, change_context: ChangeContext) -> None:
-    begun = await start_change(
+    begun = await commit_command(
         context, lambda view, change_context: stop_group(view, group.id, change_context), change_context
     )
-    if await wait_for(context, until_offline(group.id), OFFLINE_TIMEOUT_S, begun.revision) != "done":
-        late = error("group_did_not_stop", where=group.name, group=group.name, limit=f"{OFFLINE_TIMEOUT_S:.0f}")
+    if await wait_for(context, until_offline(group.id), GROUP_STOP_TIMEOUT_S, begun.revision) != "done":
+        late = error("group_did_not_stop", where=group.name, group=group.name, limit=f"{GROUP_STOP_TIMEOUT_S:.0f}")
         raise TemporarilyRefused(Refused([late]))
 
 
-async def _start_again(
+async def _restore_desired_state(
     context: Context, group: GroupSpec, previous: GroupIntent, change_context: ChangeContext
 ) -> None:
 

@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import store_read_failure, with_damaged_revisions
+from quorate.control.execution.executor import guards_for_corrupt_records, store_read_error
 from quorate.control.execution.lookup import guard_intent
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -23,7 +23,7 @@ from quorate.model.records import Put, guard
 from quorate.model.resources.workload import ResourceSpec
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
 
-WRITE_TIMEOUT_S: Final = 10.0
+CHECKPOINT_WRITE_TIMEOUT_S: Final = 10.0
 
 
 def checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> list[Problem]:
@@ -47,9 +47,9 @@ async def restore_checkpoint_files(context: Context, wanted: BackupContents, *, 
             try:
                 await _put(context, wanted, spec, point, state)
             except (StoreUnavailable, StoreAlarm) as problem:
-                raise store_read_failure(problem) from problem
+                raise store_read_error(problem) from problem
             except OutcomeUnknown as problem:
-                raise store_read_failure(StoreUnavailable(str(problem))) from problem
+                raise store_read_error(StoreUnavailable(str(problem))) from problem
 
 
 def _checkpoints_to_restore(view: ClusterView, wanted: BackupContents) -> list[tuple[ResourceSpec, Checkpoint]]:
@@ -67,16 +67,18 @@ async def _put(
     view, key = context.view, keys.checkpoint(spec.id, point.id)
     known, there = view.resources.get(spec.id), view.checkpoints.get((spec.id, point.id))
     specified = keys.SPEC_RESOURCE + spec.id
-    guards = with_damaged_revisions(view, (guard(specified, known), guard_intent(view, spec.group)))
+    guards = guards_for_corrupt_records(view, (guard(specified, known), guard_intent(view, spec.group)))
     slot: Literal["a", "b"] = "b" if there is not None and there.record.slot == "a" else "a"
     for number in range(state.chunks):
         chunk = wanted.chunks[keys.checkpoint_chunk(spec.id, point.id, state.slot, number)]
         put = Put(keys.checkpoint_chunk(spec.id, point.id, slot, number), chunk)
-        if not (await context.store.commit(guards, [put], timeout_s=WRITE_TIMEOUT_S)).succeeded:
+        if not (await context.store.commit(guards, [put], timeout_s=CHECKPOINT_WRITE_TIMEOUT_S)).succeeded:
             raise Refused([error("restore_unfinished", where=spec.name)])
     maximum = max(state.chunks, there.record.max_chunks if there is not None else 0)
     made = replace(state, slot=slot, begun_chunks=maximum, problem="", node=0)
-    state_guards = with_damaged_revisions(view, (guard(key, there),))
-    done = await context.store.commit((*guards, *state_guards), [Put(key, encode(made))], timeout_s=WRITE_TIMEOUT_S)
+    state_guards = guards_for_corrupt_records(view, (guard(key, there),))
+    done = await context.store.commit(
+        (*guards, *state_guards), [Put(key, encode(made))], timeout_s=CHECKPOINT_WRITE_TIMEOUT_S
+    )
     if not done.succeeded:
         raise Refused([error("restore_unfinished", where=spec.name)])

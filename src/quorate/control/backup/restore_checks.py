@@ -14,17 +14,17 @@ from typing import Final
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.cluster.alert_receivers import receiver_problems
 from quorate.control.cluster.checks import check_problems
-from quorate.control.cluster.fault_domains import parent_problems
+from quorate.control.cluster.fault_domains import validate_parent_domain
 from quorate.control.cluster.fence_devices import device_problems
 from quorate.control.cluster.heartbeat_settings import timing_problems
 from quorate.control.cluster.registered_types import registration_problems
-from quorate.control.execution.names import name_problems, name_taken
+from quorate.control.execution.names import name_in_use_error, name_problems
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.checkpoints import checkpoint_path_problems
 from quorate.control.groups.dependencies import resource_cycle_problems
 from quorate.control.groups.group_sets import group_cycle_problems
 from quorate.control.groups.placement_warnings import time_zone_problems
-from quorate.control.groups.resource_definition import spec_problems, with_type_requirements
+from quorate.control.groups.resource_definition import validate_resource_spec, with_type_requirements
 from quorate.core.housekeeping.backup_schedule import schedule_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import path_of
@@ -49,27 +49,27 @@ from quorate.model.resources.dependency import Expression, providers
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
 
-MAX_OBJECTS: Final = 100_000
+MAX_BACKUP_OBJECTS: Final = 100_000
 """The maximum total number of groups, resources, group sets, fence devices and alert receivers in a backup."""
-MAX_CHUNKS: Final = (MAX_CHECKPOINT_KIB << 10) // CHUNK_BYTES + 1
+MAX_CHECKPOINT_CHUNKS: Final = (MAX_CHECKPOINT_KIB << 10) // CHUNK_BYTES + 1
 """The maximum number of chunks per checkpoint. It allows for the overhead of encryption."""
 
 _TYPE: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.:@+\\-]{0,255}")
 
 
-def object_problems(backup: Backup, wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
+def validate_backup_objects(backup: Backup, wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
     """Validate the objects in a backup by the rules that apply when they are created. Return the problems.
 
     Resource types that are not built in are not loaded for this check.
     """
     objects = len(wanted.groups) + len(wanted.resources) + len(wanted.sets)
     objects += len(wanted.fences) + len(wanted.receivers) + len(wanted.types)
-    if objects > MAX_OBJECTS:
-        return [error("backup_too_large", where="archive", objects=objects, most=MAX_OBJECTS)]
+    if objects > MAX_BACKUP_OBJECTS:
+        return [error("backup_too_large", where="archive", objects=objects, most=MAX_BACKUP_OBJECTS)]
     return list(_problems(_view_of(backup), wanted, types))
 
 
-def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
+def validate_with_custom_types(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
     """Load the backup's custom resource types, validate their resources, and return the problems.
 
     A missing resource type causes only a warning, because it can be installed later.
@@ -83,7 +83,7 @@ def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]
         if manifest is None or isinstance(manifest, str):
             found.append(warning("type_not_here", where=name, type=spec.type, resource=name))
         else:
-            found += _prefixed(f"resource/{name}", spec_problems(spec, manifest))
+            found += _with_location_prefix(f"resource/{name}", validate_resource_spec(spec, manifest))
             wanted.resources[spec.id] = with_type_requirements(spec, manifest)
     return found
 
@@ -111,39 +111,41 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
         if not found:
             found = [*timing_problems(wanted.cluster), *schedule_problems(wanted.cluster)]
             found += time_zone_problems(wanted.cluster)
-        yield from _prefixed("cluster", found)
+        yield from _with_location_prefix("cluster", found)
     for node in wanted.nodes:
         found = [one for name in (node.name, *path_of(node)) for one in name_problems(name, "name", host=True)]
-        yield from _prefixed(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
+        yield from _with_location_prefix(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
     domains = wanted.fault_domains.domains if wanted.fault_domains is not None else {}
     for domain in domains.values():
-        found = name_problems(domain.name, "name", host=True) + parent_problems(domains, domain)
-        yield from _prefixed(f"fault_domain/{domain.name}", found)
+        found = name_problems(domain.name, "name", host=True) + validate_parent_domain(domains, domain)
+        yield from _with_location_prefix(f"fault_domain/{domain.name}", found)
     for network in wanted.networks:
         found = name_problems(network.name, "name") + record_problems(NETWORK, network, NETWORK_PROPERTIES)
-        yield from _prefixed(f"network/{network.name}", found)
+        yield from _with_location_prefix(f"network/{network.name}", found)
     startable = wanted.groups.keys() | wanted.sets.keys()
     for group in wanted.groups.values():
         found = name_problems(group.name, "name") + record_problems(GROUP, group, GROUP_PROPERTIES)
         found += _missing("group or set", group.depends_on, startable)
-        yield from _prefixed(f"group/{group.name}", found)
+        yield from _with_location_prefix(f"group/{group.name}", found)
     for one in wanted.sets.values():
         found = name_problems(one.name, "name") + record_problems(SET, one, SET.settable)
         found += _missing("group or set", one.depends_on, wanted.sets) + _missing(
             "group", (one.groups,), wanted.groups, "groups"
         )
-        yield from _prefixed(f"set/{one.name}", found)
+        yield from _with_location_prefix(f"set/{one.name}", found)
     yield from group_cycle_problems(view, {}, {})
     for device in wanted.fences.values():
-        yield from _prefixed(f"fence_device/{device.name}", device_problems(device))
+        yield from _with_location_prefix(f"fence_device/{device.name}", device_problems(device))
     for receiver in wanted.receivers.values():
-        yield from _prefixed(f"alert_receiver/{receiver.name}", receiver_problems(receiver, receiver.secrets))
+        yield from _with_location_prefix(
+            f"alert_receiver/{receiver.name}", receiver_problems(receiver, receiver.secrets)
+        )
     for check in wanted.checks.values():
-        yield from _prefixed(f"check/{check.name}", check_problems(check))
+        yield from _with_location_prefix(f"check/{check.name}", check_problems(check))
     for count, (name, record) in enumerate(wanted.types.items(), start=1):
-        yield from _prefixed(f"resource_type/{name}", registration_problems(record, types, count))
+        yield from _with_location_prefix(f"resource_type/{name}", registration_problems(record, types, count))
     for resource in list(wanted.resources.values()):
-        yield from _prefixed(
+        yield from _with_location_prefix(
             f"resource/{view.resource_name(resource)}",
             _resource(wanted, resource, view.resources_of.get(resource.group, {}), types),
         )
@@ -153,9 +155,9 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
             yield from resource_cycle_problems(
                 view, first.group, first.id, first.name, first.depends_on, first.starts_after
             )
-    yield from _names("group", (spec.name for spec in wanted.groups.values()))
-    yield from _names("resource", map(view.full_name, wanted.resources.values()))
-    yield from _names("group set", (spec.name for spec in wanted.sets.values()))
+    yield from _duplicate_name_problems("group", (spec.name for spec in wanted.groups.values()))
+    yield from _duplicate_name_problems("resource", map(view.full_name, wanted.resources.values()))
+    yield from _duplicate_name_problems("group set", (spec.name for spec in wanted.sets.values()))
 
 
 def _view_of(backup: Backup) -> ClusterView:
@@ -175,7 +177,7 @@ def _resource(
     wanted: BackupContents, spec: ResourceSpec, members: Container[str], types: TypeCatalogue
 ) -> list[Problem]:
     manifest = types.find(spec.type) if _is_installed(spec.type, wanted, types) else None
-    found = spec_problems(spec, manifest)
+    found = validate_resource_spec(spec, manifest)
     if manifest is not None:
         wanted.resources[spec.id] = with_type_requirements(spec, manifest)
     elif not _TYPE.fullmatch(spec.type):
@@ -185,32 +187,32 @@ def _resource(
     paths: list[str] = []
     for point in spec.checkpoints:
         found += checkpoint_path_problems(spec.name, paths, point.path)
-        found += _content_problems(wanted, spec, point)
+        found += _checkpoint_file_problems(wanted, spec, point)
         paths.append(point.path)
     return found
 
 
-def _content_problems(wanted: BackupContents, spec: ResourceSpec, point: Checkpoint) -> list[Problem]:
+def _checkpoint_file_problems(wanted: BackupContents, spec: ResourceSpec, point: Checkpoint) -> list[Problem]:
     state = wanted.saved.get((spec.id, point.id), CheckpointState())
-    numbers = range(min(state.chunks, MAX_CHUNKS))
+    numbers = range(min(state.chunks, MAX_CHECKPOINT_CHUNKS))
     chunks = [
         wanted.chunks.get(keys.checkpoint_chunk(spec.id, point.id, state.slot, number), b"") for number in numbers
     ]
-    if 0 <= state.chunks <= MAX_CHUNKS and all(chunks) and sum(map(len, chunks)) == state.size_bytes:
+    if 0 <= state.chunks <= MAX_CHECKPOINT_CHUNKS and all(chunks) and sum(map(len, chunks)) == state.size_bytes:
         return []
-    if 0 < state.chunks <= MAX_CHUNKS and not any(chunks):
+    if 0 < state.chunks <= MAX_CHECKPOINT_CHUNKS and not any(chunks):
         del wanted.saved[spec.id, point.id]
         return [warning("checkpoint_not_kept", where="checkpoints", path=point.path)]
     return [error("checkpoint_incomplete", where="checkpoints", path=point.path)]
 
 
-def _names(kind: str, names: Iterable[str]) -> Iterator[Problem]:
+def _duplicate_name_problems(kind: str, names: Iterable[str]) -> Iterator[Problem]:
     seen: set[str] = set()
     for name in names:
         if name.casefold() in seen:
-            yield name_taken(kind, name, f"{kind.replace(' ', '_')}/{name}")
+            yield name_in_use_error(kind, name, f"{kind.replace(' ', '_')}/{name}")
         seen.add(name.casefold())
 
 
-def _prefixed(place: str, problems: Iterable[Problem]) -> list[Problem]:
+def _with_location_prefix(place: str, problems: Iterable[Problem]) -> list[Problem]:
     return [replace(one, where=f"{place}.{one.where}" if one.where else place) for one in problems]

@@ -14,7 +14,7 @@ from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QuorumSpec
 
 
-def restored_nodes(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[NodeSpec, NodeSpec]]:
+def changed_node_specs(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[NodeSpec, NodeSpec]]:
     """Yield the current and the restored spec of each node that differs from the backup."""
     for saved in wanted.nodes:
         if (known := view.nodes.get(saved.node)) is not None:
@@ -28,11 +28,11 @@ def lost_label_problems(view: ClusterView, wanted: BackupContents, stopped: froz
 
     `stopped` holds the ids of the groups that the restore stops.
     """
-    for current, restored in restored_nodes(view, wanted):
+    for current, restored in changed_node_specs(view, wanted):
         yield from removed_label_problems(view, current, restored, stopped)
 
 
-def kept_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> Iterator[Problem]:
+def unrestored_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> Iterator[Problem]:
     """Yield warnings about the settings that an old backup must not change: votes, quorum and user access."""
     for saved in wanted.nodes:
         if (known := view.nodes.get(saved.node)) is not None and known.record.weight != saved.weight:

@@ -14,9 +14,9 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from typing import Final, Literal, TypeVar
 
-from quorate.control.backup.restore_nodes import restored_nodes
+from quorate.control.backup.restore_nodes import changed_node_specs
 from quorate.control.backup.restore_selection import BackupContents
-from quorate.control.cluster.heartbeat_settings import timing_problems, with_settled_profile
+from quorate.control.cluster.heartbeat_settings import timing_problems, with_profile_transition
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, Transaction, delete, put, with_audit_record
 from quorate.control.execution.group_state import is_group_offline
@@ -46,7 +46,7 @@ from quorate.model.security.secret import Secret
 MAX_BATCH_WRITES: Final = 1000
 """The maximum number of writes in one transaction. The store accepts up to 2048 guards and 2048 writes."""
 MAX_BATCH_BYTES: Final = 1_000_000
-MAX_VALUE_LENGTH: Final = 300
+MAX_PREVIEW_VALUE_LENGTH: Final = 300
 """The maximum number of characters that a preview shows of a value."""
 
 
@@ -56,7 +56,7 @@ class RestoreBatchResult(Value, frozen=True, kw_only=True):
     items: tuple[RestoreItem, ...] = ()
 
 
-class RestoreUnit(MutableState):
+class RestoreChangeSet(MutableState):
     """The writes that restore one group or other object from a backup. They are committed atomically."""
 
     items: list[RestoreItem] = []
@@ -76,16 +76,16 @@ class RestoreUnit(MutableState):
 
 def find_differences(
     view: ClusterView, wanted: BackupContents, *, same_cluster: bool, restore_group_states: bool
-) -> list[RestoreUnit]:
+) -> list[RestoreChangeSet]:
     """Return a change set for each object that differs between the cluster and the backup.
 
     Removed groups come first, because their names become free for other groups.
     """
     kept_names = {keys.name("group", spec.name) for spec in wanted.groups.values()}
     removed_groups = sorted(group for group in view.stored_groups if group not in wanted.groups)
-    found = [_removed(view, group, kept_names, wanted) for group in removed_groups] + _restored_types(view, wanted)
+    found = [_removed(view, group, kept_names, wanted) for group in removed_groups] + _changed_types(view, wanted)
     found += _nodes(view, wanted)  # before the groups that need their labels
-    members = wanted.members()
+    members = wanted.resources_by_group()
     for group in sorted(wanted.groups):
         unit = _group(
             view, wanted, group, members.get(group, {}), kept_names, restore_group_states=restore_group_states
@@ -101,7 +101,7 @@ def find_differences(
     return [*found, own] if own.writes else found
 
 
-def busy_groups(view: ClusterView, found: list[RestoreUnit]) -> list[GroupSpec]:
+def groups_to_stop(view: ClusterView, found: list[RestoreChangeSet]) -> list[GroupSpec]:
     """Return the groups that the restore must change, but that are not offline."""
     touched = {write.key.removeprefix(keys.SPEC_GROUP) for unit in found for write in unit.writes}
     return [
@@ -109,7 +109,7 @@ def busy_groups(view: ClusterView, found: list[RestoreUnit]) -> list[GroupSpec]:
     ]
 
 
-def groups_left_offline(view: ClusterView, found: list[RestoreUnit]) -> list[GroupSpec]:
+def groups_left_offline(view: ClusterView, found: list[RestoreChangeSet]) -> list[GroupSpec]:
     """Return the groups that the restore changed and left offline."""
     touched = {write.key.removeprefix(keys.SPEC_GROUP) for unit in found for write in unit.writes}
     return sorted(
@@ -118,7 +118,7 @@ def groups_left_offline(view: ClusterView, found: list[RestoreUnit]) -> list[Gro
     )
 
 
-def removal_problems(view: ClusterView, found: list[RestoreUnit]) -> list[Problem]:
+def removal_problems(view: ClusterView, found: list[RestoreChangeSet]) -> list[Problem]:
     """Return the problems that prevent the restore from deleting resources that are not in the backup.
 
     The commands that delete resources have the same rule (RS-07).
@@ -144,11 +144,15 @@ def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[
     return problems
 
 
-def restore_batch(
-    found: list[RestoreUnit], snapshot: StoreSnapshot, change_context: ChangeContext, cluster: ClusterSpec, detail: str
+def build_restore_batch(
+    found: list[RestoreChangeSet],
+    snapshot: StoreSnapshot,
+    change_context: ChangeContext,
+    cluster: ClusterSpec,
+    detail: str,
 ) -> Transaction[RestoreBatchResult]:
     """Build the next transaction of a restore: as many change sets as fit, plus an audit record."""
-    taken = next_units(found)
+    taken = next_batch(found)
     guards = [guard for unit in taken for guard in unit.guards]
     writes = [write for unit in taken for write in unit.writes]
     for key, owner in ((key, owner) for unit in taken for key, owner in unit.names.items()):
@@ -171,9 +175,9 @@ def restore_batch(
     )
 
 
-def next_units(found: list[RestoreUnit]) -> list[RestoreUnit]:
+def next_batch(found: list[RestoreChangeSet]) -> list[RestoreChangeSet]:
     """Return the leading change sets that fit into one transaction: at least one, unless `found` is empty."""
-    taken, writes, size = list[RestoreUnit](), 0, 0
+    taken, writes, size = list[RestoreChangeSet](), 0, 0
     for unit in found:
         writes, size = writes + len(unit.writes) + len(unit.names), size + unit.size_bytes
         if taken and (writes > MAX_BATCH_WRITES or size > MAX_BATCH_BYTES):
@@ -190,17 +194,19 @@ def _group(
     kept_names: set[str],
     *,
     restore_group_states: bool,
-) -> RestoreUnit:
+) -> RestoreChangeSet:
     spec = wanted.groups[group]
     known, there = view.groups.get(group), view.resources_of.get(group, {})
-    unit = RestoreUnit()
+    unit = RestoreChangeSet()
     if known is None:
         unit.items.append(RestoreItem(action="added", kind="group", name=spec.name))
         if group in wanted.data:  # the keys of a group that still exists are newer than those of the backup
             unit.writes.append(put(keys.GROUP_DATA + group, wanted.data[group]))
     elif known.record != spec or keys.SPEC_GROUP + group in view.corrupt:
         unit.items.append(
-            RestoreItem(action="changed", kind="group", name=spec.name, detail=_fields(known.record, spec))
+            RestoreItem(
+                action="changed", kind="group", name=spec.name, detail=_describe_changed_fields(known.record, spec)
+            )
         )
     for resource in (members[key] for key in sorted(members)):
         _resource(view, resource, full_name(spec.name, resource.name), unit)
@@ -212,7 +218,7 @@ def _group(
     intent, before = view.intent(group), wanted.intents.get(group, GroupIntent())
     states = (before.persistent_state, before.own_states) if restore_group_states else (False, {})
     if not unit.items and (not restore_group_states or states == (intent.persistent_state, intent.own_states)):
-        return RestoreUnit()
+        return RestoreChangeSet()
     if not unit.items:
         state = "online" if before.persistent_state else "offline"
         unit.items.append(RestoreItem(action="changed", kind="group", name=spec.name, detail=f"should be {state}"))
@@ -227,15 +233,17 @@ def _group(
     return unit
 
 
-def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreUnit) -> None:
+def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreChangeSet) -> None:
     known = view.resources.get(spec.id)
     if known is not None and known.record == spec:
         return
     shown = replace(spec, properties=with_node_names(view, spec.properties))
-    action = RestoreItem(action="added", kind="resource", name=name, detail=_contents(shown))
+    action = RestoreItem(action="added", kind="resource", name=name, detail=_describe_new_resource(shown))
     if known is not None:
         previous = replace(known.record, properties=with_node_names(view, known.record.properties))
-        action = RestoreItem(action="changed", kind="resource", name=name, detail=_fields(previous, shown))
+        action = RestoreItem(
+            action="changed", kind="resource", name=name, detail=_describe_changed_fields(previous, shown)
+        )
         kept = {point.id for point in spec.checkpoints}
         unit.writes += checkpoint_deletions(view, spec.id, [p for p in known.record.checkpoints if p.id not in kept])
     unit.items.append(action)
@@ -243,7 +251,7 @@ def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreUni
     unit.writes.append(put(keys.SPEC_RESOURCE + spec.id, spec))
 
 
-def _delete_resource(view: ClusterView, spec: ResourceSpec, unit: RestoreUnit) -> None:
+def _delete_resource(view: ClusterView, spec: ResourceSpec, unit: RestoreChangeSet) -> None:
     unit.items.append(RestoreItem(action="removed", kind="resource", name=view.full_name(spec)))
     unit.deleted.append(spec)
     unit.guards += deletion_guards(view, [spec])
@@ -251,9 +259,9 @@ def _delete_resource(view: ClusterView, spec: ResourceSpec, unit: RestoreUnit) -
     unit.writes += resource_data_deletions(view, spec)
 
 
-def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: BackupContents) -> RestoreUnit:
+def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: BackupContents) -> RestoreChangeSet:
     spec = view.groups[group].record
-    unit = RestoreUnit([RestoreItem(action="removed", kind="group", name=spec.name)])
+    unit = RestoreChangeSet([RestoreItem(action="removed", kind="group", name=spec.name)])
     unit.guards += [guard_group(view, group), guard_intent(view, group)]
     unit.writes += [delete(keys.SPEC_GROUP + group), delete(keys.INTENT_GROUP + group)]
     unit.writes.append(delete(keys.GROUP_DATA + group))
@@ -274,13 +282,13 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
     return unit
 
 
-def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
+def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
     """Return a change set for each group set that differs. Groups can stay online: sets affect only start order."""
     found = []
     kept_names = {keys.name("set", spec.name) for spec in wanted.sets.values()}
     for own in sorted({*wanted.sets, *view.sets}):
         known, spec = view.sets.get(own), wanted.sets.get(own)
-        unit, key = RestoreUnit(), keys.SPEC_SET + own
+        unit, key = RestoreChangeSet(), keys.SPEC_SET + own
         if known is not None and known.record == spec and key not in view.corrupt:
             continue
         unit.guards.append(guard(key, known))
@@ -290,7 +298,7 @@ def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
             unit.writes.append(delete(key))
         else:
             action: Literal["added", "changed"] = "added" if known is None else "changed"
-            detail = _fields(known.record, spec) if known is not None else ""
+            detail = _describe_changed_fields(known.record, spec) if known is not None else ""
             unit.items.append(RestoreItem(action=action, kind="set", name=spec.name, detail=detail))
             unit.writes.append(put(key, spec))
             unit.names[keys.name("set", spec.name)] = own
@@ -300,7 +308,7 @@ def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
     return found
 
 
-def _restored_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
+def _changed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
     found = []
     for name, record in sorted(wanted.types.items()):
         known, key = view.registered_types.get(name), keys.SPEC_TYPE + name
@@ -308,15 +316,15 @@ def _restored_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUn
             previous = f"{known.record.version} -> " if known is not None else ""
             detail = f"code that runs as root, version {previous}{record.version}"
             item = RestoreItem(action="changed" if known else "added", kind="resource_type", name=name, detail=detail)
-            found.append(RestoreUnit([item], [guard(key, known)], [put(key, record)]))
+            found.append(RestoreChangeSet([item], [guard(key, known)], [put(key, record)]))
     return found
 
 
-def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
+def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
     """Return change sets that unregister the resource types that the backup neither contains nor uses (RT-02)."""
     kept = wanted.types.keys() | {spec.type for spec in wanted.resources.values()}
     return [
-        RestoreUnit(
+        RestoreChangeSet(
             [RestoreItem(action="removed", kind="resource_type", name=name)],
             [guard(keys.SPEC_TYPE + name, view.registered_types[name])],
             [delete(keys.SPEC_TYPE + name)],
@@ -334,7 +342,7 @@ def _named_objects(
     current: Mapping[str, Versioned[N]],
     wanted: Mapping[str, N],
     damaged: Container[str],
-) -> list[RestoreUnit]:
+) -> list[RestoreChangeSet]:
     """Return a change set for each fence device, alert receiver or check that differs from the backup.
 
     A fence agent call that is in progress continues.
@@ -347,21 +355,23 @@ def _named_objects(
         before = known.record if known is not None else None
         name = one.name if one is not None else before.name if before is not None else ""
         action: Literal["added", "changed", "removed"] = "added" if known is None else "changed" if one else "removed"
-        detail = _fields(before, one) if before is not None and one is not None else ""
-        unit = RestoreUnit([RestoreItem(action=action, kind=kind, name=name, detail=detail)])
+        detail = _describe_changed_fields(before, one) if before is not None and one is not None else ""
+        unit = RestoreChangeSet([RestoreItem(action=action, kind=kind, name=name, detail=detail)])
         unit.guards.append(guard(key, known))
         unit.writes.append(put(key, one) if one is not None else delete(key))
         found.append(unit)
     return found
 
 
-def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
+def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
     """Return one change set for all nodes and fault domains that differ, because they refer to each other."""
-    unit = RestoreUnit()
-    for current, restored in restored_nodes(view, wanted):
+    unit = RestoreChangeSet()
+    for current, restored in changed_node_specs(view, wanted):
         key = f"{keys.SPEC_NODE}{current.node}"
         unit.items.append(
-            RestoreItem(action="changed", kind="node", name=current.name, detail=_fields(current, restored))
+            RestoreItem(
+                action="changed", kind="node", name=current.name, detail=_describe_changed_fields(current, restored)
+            )
         )
         unit.guards.append(guard(key, view.nodes[current.node]))
         unit.writes.append(put(key, restored))
@@ -372,7 +382,7 @@ def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
             unit.items.append(
                 RestoreItem(action="added" if name in after else "removed", kind="fault_domain", name=one.name)
             )
-        elif detail := _fields(before[name], one):
+        elif detail := _describe_changed_fields(before[name], one):
             unit.items.append(RestoreItem(action="changed", kind="fault_domain", name=one.name, detail=detail))
     if before != after:
         unit.guards.append(guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains))
@@ -380,12 +390,12 @@ def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
     return [unit] if unit.writes else []
 
 
-def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> RestoreUnit:
-    unit, known = RestoreUnit(), cluster_record(view)
+def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> RestoreChangeSet:
+    unit, known = RestoreChangeSet(), cluster_record(view)
     if wanted.cluster is not None:
         spec = _wanted_cluster(known.record, wanted.cluster, same_cluster=same_cluster)
         if spec != known.record or keys.SPEC_CLUSTER in view.corrupt:
-            fields = _fields(known.record, spec)
+            fields = _describe_changed_fields(known.record, spec)
             unit.items.append(RestoreItem(action="changed", kind="cluster", name=spec.name, detail=fields))
             unit.guards.append(guard(keys.SPEC_CLUSTER, known))
             unit.writes.append(put(keys.SPEC_CLUSTER, spec))
@@ -397,7 +407,7 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
         renewed = replace(current, description=there.description, metric=there.metric, auto_metric=there.auto_metric)
         renewed = replace(renewed, interface_descriptions=texts | there.interface_descriptions)
         if renewed != current:
-            fields = _fields(current, renewed)
+            fields = _describe_changed_fields(current, renewed)
             unit.items.append(RestoreItem(action="changed", kind="network", name=current.name, detail=fields))
             unit.guards.append(guard(keys.SPEC_NETWORK + current.id, view.networks[current.id]))
             unit.writes.append(put(keys.SPEC_NETWORK + current.id, renewed))
@@ -411,7 +421,9 @@ def _wanted_cluster(current: ClusterSpec, there: ClusterSpec, *, same_cluster: b
     keep their current values.
     """
     values = {definition.name: getattr(there, definition.name) for definition in CLUSTER_PROPERTIES}
-    return with_settled_profile(current, replace(current, **values, name=there.name if same_cluster else current.name))
+    return with_profile_transition(
+        current, replace(current, **values, name=there.name if same_cluster else current.name)
+    )
 
 
 def _networks(view: ClusterView, wanted: BackupContents) -> list[tuple[NetworkSpec | None, NetworkSpec]]:
@@ -419,12 +431,12 @@ def _networks(view: ClusterView, wanted: BackupContents) -> list[tuple[NetworkSp
     return [(view.find(view.networks, spec.name), spec) for spec in wanted.networks]
 
 
-def _free_name(unit: RestoreUnit, key: str, kept_names: set[str]) -> None:
+def _free_name(unit: RestoreChangeSet, key: str, kept_names: set[str]) -> None:
     if key not in kept_names:
         unit.writes.append(delete(key))
 
 
-def _fields(before: Value, after: Value) -> str:
+def _describe_changed_fields(before: Value, after: Value) -> str:
     """Format old and new values of changed fields, so that the administrator can review an untrusted backup."""
     values = dict[str, tuple[object, object]]()
     for name in before.__struct_fields__:
@@ -436,7 +448,7 @@ def _fields(before: Value, after: Value) -> str:
     return ", ".join(f"{name}: {_shown(old)} -> {_shown(new)}" for name, (old, new) in values.items() if old != new)
 
 
-def _contents(spec: ResourceSpec) -> str:
+def _describe_new_resource(spec: ResourceSpec) -> str:
     return ", ".join([spec.type, *(f"{name}: {_shown(value)}" for name, value in sorted(spec.properties.items()))])
 
 
@@ -444,4 +456,8 @@ def _shown(value: object) -> str:
     if isinstance(value, Secret):
         return "(secret)"
     text = "none" if value is None else repr(value) if isinstance(value, str) else str(value)
-    return text if len(text) <= MAX_VALUE_LENGTH else f"{text[:MAX_VALUE_LENGTH]}... ({len(text)} characters)"
+    return (
+        text
+        if len(text) <= MAX_PREVIEW_VALUE_LENGTH
+        else f"{text[:MAX_PREVIEW_VALUE_LENGTH]}... ({len(text)} characters)"
+    )

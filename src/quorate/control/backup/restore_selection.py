@@ -111,7 +111,7 @@ class BackupContents(MutableState):
         specs += [(keys.SPEC_RESOURCE + own, encode(spec)) for own, spec in self.resources.items()]
         return ClusterView().copy_with_writes(specs)
 
-    def members(self) -> dict[str, dict[str, ResourceSpec]]:
+    def resources_by_group(self) -> dict[str, dict[str, ResourceSpec]]:
         """Return the resources of each group. Groups without resources are not included."""
         found: dict[str, dict[str, ResourceSpec]] = {}
         for spec in self.resources.values():
@@ -151,11 +151,11 @@ def translate_node_numbers(
 
     Adds a problem for each node of the backup that this cluster does not have.
     """
-    numbers = _numbers(view, backup, wanted.nodes, map_nodes, problems)
+    numbers = _node_number_mapping(view, backup, wanted.nodes, map_nodes, problems)
     names = {spec.node: spec.name for spec in wanted.nodes}
     new_names = {names[old].casefold(): view.nodes[new].record.name for old, new in numbers.items()}
-    _fences(wanted, numbers, names, problems)
-    _nodes(wanted, numbers, {name.casefold() for name in map_nodes}, problems)
+    _renumber_fence_plugs(wanted, numbers, names, problems)
+    _renumber_nodes(wanted, numbers, {name.casefold() for name in map_nodes}, problems)
     for group in list(wanted.groups.values()):
         wanted.groups[group.id] = replace(group, preferred_owners=_owners(group.preferred_owners, numbers))
         _warn_missing_nodes("group", group.name, "preferred_owners", group.preferred_owners, numbers, names, problems)
@@ -179,7 +179,9 @@ def translate_node_numbers(
             problems.append(error("owners_unknown", where=name, resource=name))
 
 
-def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]) -> None:
+def _renumber_nodes(
+    wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]
+) -> None:
     """Renumber the backup's nodes for this cluster. If two get the same number, the one named in `mapped` wins."""
     kept = dict[int, NodeSpec]()
     for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
@@ -195,7 +197,7 @@ def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str],
         wanted.networks[at] = replace(network, interface_descriptions=texts)
 
 
-def _fences(
+def _renumber_fence_plugs(
     wanted: BackupContents, numbers: Mapping[int, int], names: Mapping[int, str], problems: list[Problem]
 ) -> None:
     """Renumber the nodes of fence device plugs. Drop plugs of unknown nodes, and devices left without plugs."""
@@ -288,7 +290,7 @@ def _checked_id(key: str, prefix: str, own: str) -> str:
     return own
 
 
-def _numbers(
+def _node_number_mapping(
     view: ClusterView, backup: Backup, nodes: list[NodeSpec], map_nodes: Mapping[str, str], problems: list[Problem]
 ) -> dict[int, int]:
     """Map each node number in the backup to that node's number in this cluster.

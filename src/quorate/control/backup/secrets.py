@@ -10,11 +10,11 @@ from collections.abc import Iterable, Mapping
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.execution.secret_values import (
     H,
+    command_to_set_secret,
     describe_secret,
     is_same_secret,
     reencrypt,
-    secret_binding,
-    set_secret_command,
+    secret_associated_data,
     without_secret_values,
 )
 from quorate.core.view.cluster_view import ClusterView
@@ -31,38 +31,40 @@ from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt, SecretKeys
 
 
 def secrets_for_backup(
-    items: Iterable[KeyValue], own: SecretKeys, saved: SecretKeys | None
+    items: Iterable[KeyValue], cluster_keys: SecretKeys, backup_keys: SecretKeys | None
 ) -> tuple[tuple[KeyValue, ...], tuple[str, ...]]:
     """Return the store records to back up, and the names of the secrets whose values they omit.
 
-    Secrets are re-encrypted with `saved`. If it is None, all secret values are omitted.
+    Secrets are re-encrypted with `backup_keys`. If it is None, all secret values are omitted.
     """
     made, missing = list[KeyValue](), list[str]()
     for item in items:
         if item.key == store_keys.CLUSTER_CERTIFICATE:
             continue  # it contains a private key, and the cluster can issue a new one
-        made.append(replace(item, value=_saved_value(item, own, saved, missing)))
+        made.append(replace(item, value=_saved_value(item, cluster_keys, backup_keys, missing)))
     return tuple(made), tuple(missing)
 
 
-def _saved_value(item: KeyValue, own: SecretKeys, saved: SecretKeys | None, missing: list[str]) -> bytes:
+def _saved_value(item: KeyValue, cluster_keys: SecretKeys, backup_keys: SecretKeys | None, missing: list[str]) -> bytes:
     if b'"secrets"' not in item.value:
         return item.value
     try:
         if item.key.startswith(store_keys.SPEC_FENCE):
-            return encode(_saved(decode(item.value, FenceDevice, item.key), own, saved, missing))
+            return encode(_saved(decode(item.value, FenceDevice, item.key), cluster_keys, backup_keys, missing))
         if item.key.startswith(store_keys.SPEC_ALERT):
-            return encode(_saved(decode(item.value, AlertReceiver, item.key), own, saved, missing))
+            return encode(_saved(decode(item.value, AlertReceiver, item.key), cluster_keys, backup_keys, missing))
         if item.key.startswith(store_keys.SPEC_RESOURCE):
-            return encode(_saved(decode(item.value, ResourceSpec, item.key), own, saved, missing))
+            return encode(_saved(decode(item.value, ResourceSpec, item.key), cluster_keys, backup_keys, missing))
     except CorruptData:
         pass  # corrupt records are backed up too; validation reports them before a restore
     return item.value
 
 
-def _saved(holder: H, own: SecretKeys, saved: SecretKeys | None, missing: list[str]) -> H:
+def _saved(holder: H, cluster_keys: SecretKeys, backup_keys: SecretKeys | None, missing: list[str]) -> H:
     try:
-        made = reencrypt(holder, own, saved) if saved is not None else without_secret_values(holder)
+        made = (
+            reencrypt(holder, cluster_keys, backup_keys) if backup_keys is not None else without_secret_values(holder)
+        )
     except CannotDecrypt:
         made = without_secret_values(holder)
     missing += [describe_secret(made, name) for name, secret in made.secrets.items() if secret.missing]
@@ -70,7 +72,12 @@ def _saved(holder: H, own: SecretKeys, saved: SecretKeys | None, missing: list[s
 
 
 def restore_secrets(
-    view: ClusterView, wanted: BackupContents, own: SecretKeys, saved: SecretKeys | None, *, preview: bool
+    view: ClusterView,
+    wanted: BackupContents,
+    cluster_keys: SecretKeys,
+    backup_keys: SecretKeys | None,
+    *,
+    preview: bool,
 ) -> list[Problem]:
     """Re-encrypt the secrets of a backup for this cluster.
 
@@ -87,15 +94,21 @@ def restore_secrets(
     for key, device in wanted.fences.items():
         fence = view.fence_devices.get(key.removeprefix(store_keys.SPEC_FENCE))
         current = fence.record.secrets if fence is not None and _is_same_device(fence.record, device) else {}
-        wanted.fences[key] = _restore_secret_values(after, device, current, own, saved, problems, preview=preview)
+        wanted.fences[key] = _restore_secret_values(
+            after, device, current, cluster_keys, backup_keys, problems, preview=preview
+        )
     for key, receiver in wanted.receivers.items():
         known = view.alert_receivers.get(key.removeprefix(store_keys.SPEC_ALERT))
         current = known.record.secrets if known is not None and _is_same_receiver(known.record, receiver) else {}
-        wanted.receivers[key] = _restore_secret_values(after, receiver, current, own, saved, problems, preview=preview)
+        wanted.receivers[key] = _restore_secret_values(
+            after, receiver, current, cluster_keys, backup_keys, problems, preview=preview
+        )
     for own_id, spec in wanted.resources.items():
         resource = view.resources.get(own_id)
         current = resource.record.secrets if resource is not None else {}
-        wanted.resources[own_id] = _restore_secret_values(after, spec, current, own, saved, problems, preview=preview)
+        wanted.resources[own_id] = _restore_secret_values(
+            after, spec, current, cluster_keys, backup_keys, problems, preview=preview
+        )
     return list(dict.fromkeys(problems))
 
 
@@ -111,39 +124,43 @@ def _restore_secret_values(
     view: ClusterView,
     holder: H,
     current: Mapping[str, Secret],
-    own: SecretKeys,
-    saved: SecretKeys | None,
+    cluster_keys: SecretKeys,
+    backup_keys: SecretKeys | None,
     problems: list[Problem],
     *,
     preview: bool,
 ) -> H:
     made = {}
     for name, secret in holder.secrets.items():
-        place, now = secret_binding(holder, name), current.get(name)
-        keys = saved if secret.key == PASS_PHRASE_KEY else own
+        place, now = secret_associated_data(holder, name), current.get(name)
+        keys = backup_keys if secret.key == PASS_PHRASE_KEY else cluster_keys
         try:
             value = keys.open(secret, place) if keys is not None and not secret.missing else None
         except CannotDecrypt as problem:
             value = None
-            if keys is saved:
+            if keys is backup_keys:
                 secret_name = describe_secret(holder, name)
                 problems.append(error("pass_phrase_wrong", where=holder.name, secret=secret_name, problem=problem))
         if value is None:
             made[name] = now or Secret(set_by=secret.set_by)
-            problems += _not_restored(view, holder, name, secret, now)
-        elif now is not None and (_has_same_origin(now, secret) if preview else is_same_secret(now, value, place, own)):
+            problems += _unrestored_secret_warnings(view, holder, name, secret, now)
+        elif now is not None and (
+            _has_same_origin(now, secret) if preview else is_same_secret(now, value, place, cluster_keys)
+        ):
             made[name] = now
         else:
-            made[name] = own.seal(value, place, secret.set_by)
+            made[name] = cluster_keys.seal(value, place, secret.set_by)
     return base.replace(holder, secrets=made)
 
 
-def _has_same_origin(current: Secret, saved: Secret) -> bool:
-    return not current.missing and current.set_by == saved.set_by
+def _has_same_origin(current: Secret, backup_keys: Secret) -> bool:
+    return not current.missing and current.set_by == backup_keys.set_by
 
 
-def _not_restored(view: ClusterView, holder: H, name: str, secret: Secret, now: Secret | None) -> list[Problem]:
-    secret_name, command = describe_secret(holder, name), set_secret_command(view, holder, name)
+def _unrestored_secret_warnings(
+    view: ClusterView, holder: H, name: str, secret: Secret, now: Secret | None
+) -> list[Problem]:
+    secret_name, command = describe_secret(holder, name), command_to_set_secret(view, holder, name)
     if now is None or now.missing:
         return [warning("secret_not_restored", where=holder.name, secret=secret_name, command=command)]
     if now.set_by != secret.set_by:

@@ -6,7 +6,7 @@ backup archive. If any part of it is corrupt, the whole snapshot is rejected.
 
 from __future__ import annotations
 
-from quorate.control.execution.specs import spec_class_of, to_plain
+from quorate.control.execution.specs import spec_class_of, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
@@ -59,7 +59,7 @@ class SnapshotView(Value, frozen=True, kw_only=True):
     """The store keys of records that cannot be decoded."""
 
 
-def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
+def summarize_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
     """Summarize a store snapshot for display."""
     manifest = snapshot.manifest
     view = ClusterView()
@@ -72,7 +72,7 @@ def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
         found = spec_class_of(entry.key)
         if found is not None:
             try:
-                specifications[entry.key] = to_plain(decode(entry.value, found[1], entry.key))
+                specifications[entry.key] = spec_to_dict(decode(entry.value, found[1], entry.key))
             except CorruptData as damaged:
                 unreadable[entry.key] = str(damaged)
     return SnapshotView(

@@ -12,10 +12,18 @@ from pathlib import PurePosixPath
 from typing import Final
 from urllib.parse import urlsplit
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
 from quorate.control.execution.context import Context
-from quorate.control.execution.names import name_problems, name_taken, unknown_input, unknown_name
-from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
+from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error, unknown_value_error
+from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.core.alerts.cluster_alerts import MAX_TRIES, covering_alerts
 from quorate.core.membership.versions import level_problems
@@ -41,16 +49,26 @@ from quorate.schema.alerts import (
     NewAlertReceiver,
 )
 
-TEST_TIMEOUT_S: Final = 15.0
+TEST_ALERT_TIMEOUT_S: Final = 15.0
 """The timeout for a test message, in seconds. Clients wait slightly longer for the response."""
-SETTINGS: Final = ("way", "target", "severity", "kinds", "server", "sender", "user", "alive_every_s", "managed_by")
-SECRETS: Final[dict[AlertMode, frozenset[str]]] = {
+RECEIVER_SETTING_NAMES: Final = (
+    "way",
+    "target",
+    "severity",
+    "kinds",
+    "server",
+    "sender",
+    "user",
+    "alive_every_s",
+    "managed_by",
+)
+SECRET_NAMES_BY_MODE: Final[dict[AlertMode, frozenset[str]]] = {
     "mail": frozenset({"password"}),
     "webhook": frozenset({"token", "url"}),
     "command": frozenset(),
 }
-ALIVE_RANGE_S: Final = (10, 86_400)
-MAIL_ADDRESS: Final = re.compile(r"[^\s@,<>]+@[^\s@,<>]+")
+KEEPALIVE_INTERVAL_RANGE_S: Final = (10, 86_400)
+MAIL_ADDRESS_PATTERN: Final = re.compile(r"[^\s@,<>]+@[^\s@,<>]+")
 _SERVER: Final = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?")
 
 
@@ -58,18 +76,18 @@ def create_receiver(
     view: ClusterView, request: NewAlertReceiver, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Create a receiver. It gets all alerts that are raised from now on."""
-    settings = {field: getattr(request, field) for field in SETTINGS}
+    settings = {field: getattr(request, field) for field in RECEIVER_SETTING_NAMES}
     receiver = AlertReceiver(name=request.name, since_s=change_context.at_s, **settings)
     problems = name_problems(request.name, "name") + receiver_problems(receiver, request.secrets)
     problems += level_problems(view, "alert receiver", filter(settings.get, settings))
     if request.name.casefold() in view.alert_receivers:
-        problems.append(name_taken("alert_receiver", request.name, "name"))
+        problems.append(name_in_use_error("alert_receiver", request.name, "name"))
     if problems:
         raise Refused(problems)
     key = _key(request.name)
     made = with_secrets(receiver, request.secrets, change_context)
     change = Transaction((guard(key, None),), (put(key, made),), ChangeResult(id=request.name, name=request.name))
-    return audited(change, change_context, "create", "alert_receiver")
+    return with_audit(change, change_context, "create", "alert_receiver")
 
 
 def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list[Problem]:
@@ -80,17 +98,17 @@ def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list
         if kind != INCIDENT and not is_known(kind)
     ]
     found += [
-        unknown_input("secret", name, SECRETS[receiver.way], f"secrets.{name}")
+        unknown_value_error("secret", name, SECRET_NAMES_BY_MODE[receiver.way], f"secrets.{name}")
         for name in secrets
-        if name not in SECRETS[receiver.way]
+        if name not in SECRET_NAMES_BY_MODE[receiver.way]
     ]
     target = receiver.target
     match receiver.way:
         case "mail":
             addresses = [one.strip() for one in target.split(",")]
-            if not all(MAIL_ADDRESS.fullmatch(one) for one in addresses):
+            if not all(MAIL_ADDRESS_PATTERN.fullmatch(one) for one in addresses):
                 found.append(error("mail_address_form", where="target", address=quoted(target)))
-            if receiver.sender and not MAIL_ADDRESS.fullmatch(receiver.sender):
+            if receiver.sender and not MAIL_ADDRESS_PATTERN.fullmatch(receiver.sender):
                 found.append(error("mail_address_form", where="sender", address=quoted(receiver.sender)))
             if receiver.server and not (_SERVER.fullmatch(receiver.server) and _has_valid_host(f"//{receiver.server}")):
                 found.append(error("mail_server_form", where="server", server=quoted(receiver.server)))
@@ -105,13 +123,13 @@ def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list
                 found.append(error("alert_command_form", where="target", path=quoted(target)))
             if not receiver.user:
                 found.append(error("alert_command_user", where="user"))
-    return found + _monitor_problems(receiver)
+    return found + _keepalive_problems(receiver)
 
 
-def _monitor_problems(receiver: AlertReceiver) -> list[Problem]:
+def _keepalive_problems(receiver: AlertReceiver) -> list[Problem]:
     if not receiver.alive_every_s:
         return []
-    found, (minimum, maximum) = list[Problem](), ALIVE_RANGE_S
+    found, (minimum, maximum) = list[Problem](), KEEPALIVE_INTERVAL_RANGE_S
     if receiver.way != "webhook":
         found.append(error("alive_needs_webhook", where="alive_every_s"))
     if receiver.kinds or receiver.severity != "warning":
@@ -136,12 +154,14 @@ def change_receiver(
 ) -> Transaction[ChangeResult]:
     """Change the settings of a receiver. Stored secrets that the new settings do not use are deleted."""
     receiver = find_receiver(view, name)
-    given = {field: value for field in SETTINGS if (value := getattr(request, field)) is not None}
+    given = {field: value for field in RECEIVER_SETTING_NAMES if (value := getattr(request, field)) is not None}
     changed = replace(receiver, **given)
     if receiver.alive_every_s and not changed.alive_every_s:
         changed = replace(changed, since_s=change_context.at_s)  # otherwise it would get all past alerts
     unused = [
-        one for one in receiver.secrets if one not in SECRETS[changed.way] or (one == "url" and changed.target != "")
+        one
+        for one in receiver.secrets
+        if one not in SECRET_NAMES_BY_MODE[changed.way] or (one == "url" and changed.target != "")
     ]
     new_secrets = {**dict.fromkeys(unused), **request.secrets}
     secrets = {**dict.fromkeys(receiver.secrets, ""), **new_secrets}
@@ -155,7 +175,7 @@ def change_receiver(
         return no_change(result)
     key = _key(receiver.name)
     change = Transaction((guard(key, view.alert_receivers[name.casefold()]),), (put(key, changed),), result)
-    return audited(change, change_context, "set", "alert_receiver")
+    return with_audit(change, change_context, "set", "alert_receiver")
 
 
 def delete_receiver(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -163,7 +183,7 @@ def delete_receiver(view: ClusterView, name: str, change_context: ChangeContext)
     receiver = find_receiver(view, name)
     key, known = _key(receiver.name), view.alert_receivers[receiver.name.casefold()]
     change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=receiver.name, name=receiver.name))
-    return audited(change, change_context, "delete", "alert_receiver")
+    return with_audit(change, change_context, "delete", "alert_receiver")
 
 
 def find_receiver(view: ClusterView, name: str) -> AlertReceiver:
@@ -171,7 +191,7 @@ def find_receiver(view: ClusterView, name: str) -> AlertReceiver:
     known = view.alert_receivers.get(name.casefold())
     if known is None:
         names = [entry.record.name for entry in view.alert_receivers.values()]
-        raise Refused([unknown_name("alert_receiver", name, names, "alert_receiver")])
+        raise Refused([unknown_name_error("alert_receiver", name, names, "alert_receiver")])
     return known.record
 
 
@@ -182,7 +202,7 @@ def _key(name: str) -> str:
 def list_receivers(context: Context) -> AlertReceiverList:
     """Return all receivers."""
     receivers = (known.record for _, known in sorted(context.view.alert_receivers.items()))
-    return AlertReceiverList(as_of=as_of(context), receivers=tuple(map(_receiver, receivers)))
+    return AlertReceiverList(as_of=cache_freshness(context), receivers=tuple(map(_receiver, receivers)))
 
 
 def show_receiver(context: Context, name: str) -> AlertReceiverView:
@@ -210,7 +230,9 @@ def list_alerts(context: ReadContext) -> AlertList:
     """Return the recent alerts, newest first."""
     view = context.view
     alerts = sorted((known.record for known in view.alerts.values()), key=lambda one: -one.began_s)
-    return AlertList(as_of=as_of(context), alerts=tuple(_alert(view, one, context.wall_time_s()) for one in alerts))
+    return AlertList(
+        as_of=cache_freshness(context), alerts=tuple(_alert(view, one, context.wall_time_s()) for one in alerts)
+    )
 
 
 def _alert(view: ClusterView, alert: Alert, wall_s: float) -> AlertView:
@@ -238,7 +260,7 @@ def _delivery(view: ClusterView, name: str, delivery: Delivery) -> AlertDelivery
     )
 
 
-async def check_receiver(context: Context, name: str, timeout_s: float = TEST_TIMEOUT_S) -> AlertTest:
+async def send_test_alert(context: Context, name: str, timeout_s: float = TEST_ALERT_TIMEOUT_S) -> AlertTest:
     """Send a test alert from this node to a receiver, which must respond within `timeout_s` seconds.
 
     Raises Refused if there is no such receiver, or if its secrets cannot be decrypted.

@@ -11,9 +11,17 @@ from typing import Final
 
 from quorate.certificates import Certificate, parse_certificate
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.cluster.replace_keys import key_rotation_outcome, newest_key_number
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
-from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339, format_utc
+from quorate.control.cluster.replace_keys import key_rotation_outcome, latest_key_generation
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
+from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339, format_utc
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_addresses, cluster_dns_names
 from quorate.model import keys
@@ -25,11 +33,11 @@ from quorate.model.security.shared_keys import split_pem_bundle
 from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
 
-RENEW_BEFORE_S: Final = 60 * 86_400.0
+RENEW_BEFORE_EXPIRY_S: Final = 60 * 86_400.0
 """Seconds before expiry at which the cluster renews its certificate, or warns about a custom one."""
 
 
-def certificate_names(view: ClusterView) -> tuple[str, ...]:
+def subject_alt_names(view: ClusterView) -> tuple[str, ...]:
     """Return the IP addresses and DNS names that the cluster's TLS certificate must cover, if any."""
     return (*cluster_addresses(view), *cluster_dns_names(view))
 
@@ -40,7 +48,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     An evicted machine still knows the private key, so a rotation of the cluster's shared keys also requires a new
     certificate.
     """
-    wanted, known = certificate_names(view), view.cluster_certificate
+    wanted, known = subject_alt_names(view), view.cluster_certificate
     if not wanted or key_rotation_outcome(view) != "done":
         return False
     if known is None:
@@ -48,11 +56,13 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     current = known.record
     if current.from_site:
         return False
-    is_known_outside = current.keys_number < newest_key_number(view)
-    return is_known_outside or not set(wanted) <= set(current.names) or current.expires_s - now_s < RENEW_BEFORE_S
+    is_known_outside = current.keys_number < latest_key_generation(view)
+    return (
+        is_known_outside or not set(wanted) <= set(current.names) or current.expires_s - now_s < RENEW_BEFORE_EXPIRY_S
+    )
 
 
-def certificate_record(
+def build_certificate_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
     """Build a certificate's store record, encrypting its private key. Raises CannotDecrypt or ValueError."""
@@ -61,9 +71,9 @@ def certificate_record(
         certificate=certificate,
         key=secret_keys.seal(key, BINDING, set_by),
         public_key=content.key_hash,
-        names=certificate_names(view),
+        names=subject_alt_names(view),
         expires_s=content.expires_at.timestamp(),
-        keys_number=newest_key_number(view),
+        keys_number=latest_key_generation(view),
         from_site=from_site,
     )
 
@@ -82,7 +92,7 @@ def use_custom_certificate(
     """
     cluster, known = cluster_record(view).record, view.cluster_certificate
     assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
-    made = certificate_record(
+    made = build_certificate_record(
         view, request.certificate, request.key, change_context.secret_keys, change_context.audit_id, from_site=True
     )
     if made.expires_s <= change_context.at_s:
@@ -97,7 +107,7 @@ def use_custom_certificate(
             id=cluster.id, name=cluster.name, warnings=tuple(_custom_problems(view, made, change_context.at_s))
         ),
     )
-    return audited(change, change_context, "set certificate", "cluster")
+    return with_audit(change, change_context, "set certificate", "cluster")
 
 
 def reset_certificate(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -107,17 +117,17 @@ def reset_certificate(view: ClusterView, change_context: ChangeContext) -> Trans
     if known is None or not known.record.from_site:
         return no_change(replace(done, changed=False))
     change = Transaction((guard(keys.CLUSTER_CERTIFICATE, known),), (delete(keys.CLUSTER_CERTIFICATE),), done)
-    return audited(change, change_context, "reset certificate", "cluster")
+    return with_audit(change, change_context, "reset certificate", "cluster")
 
 
 def show_certificate(context: ReadContext) -> ClusterCertificateView:
     """Return the certificate that clients see at the cluster address, without its private key."""
     view, known = context.view, context.view.cluster_certificate
-    wanted = certificate_names(view)
+    wanted = subject_alt_names(view)
     if known is None:
-        return ClusterCertificateView(as_of=as_of(context), names=wanted)
+        return ClusterCertificateView(as_of=cache_freshness(context), names=wanted)
     return ClusterCertificateView(
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         names=wanted,
         certificate=known.record.certificate,
         expires_at=format_rfc3339(known.record.expires_s),
@@ -125,7 +135,7 @@ def show_certificate(context: ReadContext) -> ClusterCertificateView:
     )
 
 
-def certificate_problems(view: ClusterView, now_s: float) -> list[Problem]:
+def custom_certificate_warnings(view: ClusterView, now_s: float) -> list[Problem]:
     """Return warnings about a user-supplied certificate: near expiry, missing names or an exposed key."""
     known = view.cluster_certificate
     return _custom_problems(view, known.record, now_s) if known is not None and known.record.from_site else []
@@ -133,11 +143,11 @@ def certificate_problems(view: ClusterView, now_s: float) -> list[Problem]:
 
 def _custom_problems(view: ClusterView, current: ClusterCertificate, now_s: float) -> list[Problem]:
     found = []
-    if current.keys_number < newest_key_number(view):
+    if current.keys_number < latest_key_generation(view):
         found.append(warning("site_certificate_known", where="certificate"))
-    if current.expires_s - now_s < RENEW_BEFORE_S:
+    if current.expires_s - now_s < RENEW_BEFORE_EXPIRY_S:
         found.append(warning("site_certificate_expires", where="certificate", at=format_utc(current.expires_s)))
     content = _leaf_certificate(current.certificate)
-    if missing := [name for name in certificate_names(view) if not content.is_valid_for(name)]:
+    if missing := [name for name in subject_alt_names(view) if not content.is_valid_for(name)]:
         found.append(warning("site_certificate_names", where="certificate", names=", ".join(missing)))
     return found

@@ -4,10 +4,18 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
 from quorate.control.execution.context import Context
-from quorate.control.execution.names import name_problems, name_taken, unknown_name
-from quorate.control.execution.read_context import as_of, format_rfc3339
+from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
+from quorate.control.execution.read_context import cache_freshness, format_rfc3339
 from quorate.core.eligibility.checks import check_report, groups_that_need
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -20,28 +28,28 @@ from quorate.model.resources.health_check import CommandCheck
 from quorate.schema.checks import CheckChange, CheckList, CheckOnNode, CheckSettings, CheckView, NewCheck
 
 MAX_CHECKS: Final = 64
-MAX_TARGETS: Final = 16
-MAX_CHARACTERS: Final = 1000
+MAX_CHECK_TARGETS: Final = 16
+MAX_SETTING_LENGTH: Final = 1000
 
 
-def settings_of(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
+def check_settings_dict(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
     """Return the settings of a node health check as a dict, without those that are None."""
     return {name: value for name in CheckSettings.__struct_fields__ if (value := getattr(check, name)) is not None}
 
 
 def create_check(view: ClusterView, request: NewCheck, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Create a node health check. All nodes run it, but it affects only groups that list it in `needs_checks`."""
-    spec = CheckSpec(name=request.name, **settings_of(request))
+    spec = CheckSpec(name=request.name, **check_settings_dict(request))
     problems = check_problems(spec)
     if spec.name.casefold() in view.checks:
-        problems.append(name_taken("check", spec.name, "name"))
+        problems.append(name_in_use_error("check", spec.name, "name"))
     elif len(view.checks) >= MAX_CHECKS:
         problems.append(error("too_many_checks", where="name", most=MAX_CHECKS))
     if problems:
         raise Refused(problems)
     key = keys.SPEC_CHECK + spec.name.casefold()
     change = Transaction((guard(key, None),), (put(key, spec),), ChangeResult(id=spec.name, name=spec.name))
-    return audited(change, change_context, "create", "check")
+    return with_audit(change, change_context, "create", "check")
 
 
 def check_problems(spec: CheckSpec) -> list[Problem]:
@@ -49,9 +57,12 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
     found = name_problems(spec.name, "name")
     if " " in spec.name:
         found = [error("check_name_form", where="name", name=quoted(spec.name))]
-    if not 0 < len(spec.targets) <= MAX_TARGETS:
-        found.append(error("check_target_count", where="targets", most=MAX_TARGETS))
-    targets = {text: parse_target(text) if len(text) <= MAX_CHARACTERS else None for text in spec.targets[:MAX_TARGETS]}
+    if not 0 < len(spec.targets) <= MAX_CHECK_TARGETS:
+        found.append(error("check_target_count", where="targets", most=MAX_CHECK_TARGETS))
+    targets = {
+        text: parse_target(text) if len(text) <= MAX_SETTING_LENGTH else None
+        for text in spec.targets[:MAX_CHECK_TARGETS]
+    }
     found += [
         error("check_target_form", where="targets", target=quoted(text)) for text, one in targets.items() if not one
     ]
@@ -64,9 +75,9 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
     ]
     texts = {"user": spec.user, "description": spec.description, "managed_by": spec.managed_by}
     return found + [
-        error("check_text_form", where=name, setting=name, most=MAX_CHARACTERS)
+        error("check_text_form", where=name, setting=name, most=MAX_SETTING_LENGTH)
         for name, text in texts.items()
-        if len(text) > MAX_CHARACTERS or not text.isprintable()
+        if len(text) > MAX_SETTING_LENGTH or not text.isprintable()
     ]
 
 
@@ -75,7 +86,7 @@ def change_check(
 ) -> Transaction[ChangeResult]:
     """Change a node health check. Every node discards its previous result; no group moves because of that."""
     spec = find_check(view, name)
-    changed = replace(spec, **settings_of(request))
+    changed = replace(spec, **check_settings_dict(request))
     if problems := check_problems(changed):
         raise Refused(problems)
     result = ChangeResult(id=spec.name, name=spec.name, changed=changed != spec)
@@ -83,7 +94,7 @@ def change_check(
         return no_change(result)
     key = keys.SPEC_CHECK + name.casefold()
     change = Transaction((guard(key, view.checks[name.casefold()]),), (put(key, changed),), result)
-    return audited(change, change_context, "set", "check")
+    return with_audit(change, change_context, "set", "check")
 
 
 def delete_check(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -95,21 +106,21 @@ def delete_check(view: ClusterView, name: str, change_context: ChangeContext) ->
         )
     result = ChangeResult(id=spec.name, name=spec.name)
     change = Transaction((guard(key, view.checks[name.casefold()]),), (delete(key),), result)
-    return audited(change, change_context, "delete", "check")
+    return with_audit(change, change_context, "delete", "check")
 
 
 def find_check(view: ClusterView, name: str) -> CheckSpec:
     """Return the node health check with this name. Raises Refused if there is none."""
     known = view.checks.get(name.casefold())
     if known is None:
-        raise Refused([unknown_name("check", name, (one.record.name for one in view.checks.values()), "check")])
+        raise Refused([unknown_name_error("check", name, (one.record.name for one in view.checks.values()), "check")])
     return known.record
 
 
 def list_checks(context: Context) -> CheckList:
     """Return all node health checks, with their result on each node."""
     return CheckList(
-        as_of=as_of(context), checks=tuple(show_check(context, name) for name in sorted(context.view.checks))
+        as_of=cache_freshness(context), checks=tuple(show_check(context, name) for name in sorted(context.view.checks))
     )
 
 
@@ -117,7 +128,7 @@ def show_check(context: Context, name: str) -> CheckView:
     """Return one node health check, with its result on each node. Raises Refused if the name is unknown."""
     view, spec = context.view, find_check(context.view, name)
     nodes = tuple(_result(view, name, node) for node in sorted(view.nodes))
-    return CheckView(name=spec.name, groups=groups_that_need(view, name), nodes=nodes, **settings_of(spec))
+    return CheckView(name=spec.name, groups=groups_that_need(view, name), nodes=nodes, **check_settings_dict(spec))
 
 
 def _result(view: ClusterView, check: str, node: int) -> CheckOnNode:
@@ -129,7 +140,7 @@ def _result(view: ClusterView, check: str, node: int) -> CheckOnNode:
     )
 
 
-def failing_checks(view: ClusterView) -> list[Problem]:
+def failed_check_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning for each node health check that has failed on some nodes and not yet recovered."""
     found = []
     for name, known in sorted(view.checks.items()):

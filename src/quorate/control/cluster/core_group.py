@@ -16,7 +16,7 @@ from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.groups.group import create_group, start_group
 from quorate.control.groups.resource import fail_resource
 from quorate.control.groups.resource_definition import change_resource, create_resource
-from quorate.control.groups.resource_maintenance import not_online_problems
+from quorate.control.groups.resource_maintenance import resource_state_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
 from quorate.model.base import replace
@@ -26,11 +26,11 @@ from quorate.model.resources.workload import CORE_ADDRESS, CORE_GROUP, ResourceS
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import NewResource, ResourceChange
 
-GROUP_NAME: Final = "cluster"
-ADDRESS_NAME: Final = "cluster-address"
+CORE_GROUP_NAME: Final = "cluster"
+ADDRESS_RESOURCE_NAME: Final = "cluster-address"
 
 
-def change_address(view: ClusterView, address: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def change_cluster_address(view: ClusterView, address: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Set or change the virtual IP of the cluster itself. Raises Refused.
 
     The caller adds the audit record. The address cannot be cleared here: to remove it, stop and delete the group that
@@ -48,9 +48,9 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
     properties: dict[str, PropertyValue] = {"address": address, "prefix_length": network.prefixlen}
     if CORE_ADDRESS in view.resources:
         combined.add(change_resource(view, CORE_ADDRESS, ResourceChange(properties=properties), change_context))
-        _publish_address(combined, current, address, change_context)
+        _repoint_dns_names(combined, current, address, change_context)
         spec = combined.view.resources[CORE_ADDRESS].record
-        if not not_online_problems(combined.view, spec, frozenset({"online", "starting"})):
+        if not resource_state_problems(combined.view, spec, frozenset({"online", "starting"})):
             restarted = fail_resource(combined.view, CORE_ADDRESS, change_context)  # clients can use the address now
             combined.add(restarted)
             return combined.build(replace(done, operation=restarted.result.operation))
@@ -58,10 +58,12 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
             combined.add(start_group(combined.view, CORE_GROUP, change_context))
         return combined.build(done)
     if CORE_GROUP not in view.groups:
-        group_name = _free_name(GROUP_NAME, (known.record.name for known in view.groups.values()))
+        group_name = _free_name(CORE_GROUP_NAME, (known.record.name for known in view.groups.values()))
         new_group = NewGroup(name=group_name, properties={"description": "the cluster's own address"})
         combined.add(create_group(view, new_group, replace(change_context, id=CORE_GROUP)))
-    resource_name = _free_name(ADDRESS_NAME, (one.name for one in view.resources_of.get(CORE_GROUP, {}).values()))
+    resource_name = _free_name(
+        ADDRESS_RESOURCE_NAME, (one.name for one in view.resources_of.get(CORE_GROUP, {}).values())
+    )
     new_address = NewResource(name=resource_name, group=CORE_GROUP, type="ip_address", properties=properties)
     combined.add(create_resource(combined.view, new_address, replace(change_context, id=CORE_ADDRESS)))
     combined.add(start_group(combined.view, CORE_GROUP, change_context))
@@ -76,7 +78,7 @@ def update_dns_names(
     Only names whose first label was the previous cluster name change. The transaction has no audit record.
     """
     combined, published = TransactionBuilder(view), list[str]()
-    for spec in _name_resources(view):
+    for spec in _dns_name_resources(view):
         first, dot, domain = str(spec.properties.get("name", "")).partition(".")
         if first.casefold() == previous.casefold():
             published.append(f"{name.lower()}{dot}{domain}")
@@ -85,13 +87,15 @@ def update_dns_names(
     return combined.build(ChangeResult(id=CORE_GROUP, name=", ".join(published), changed=bool(published)))
 
 
-def _name_resources(view: ClusterView) -> list[ResourceSpec]:
+def _dns_name_resources(view: ClusterView) -> list[ResourceSpec]:
     members = view.resources_of.get(CORE_GROUP, {}).values()
     return sorted((spec for spec in members if spec.type == "network_name"), key=lambda spec: spec.id)
 
 
-def _publish_address(combined: TransactionBuilder, previous: str, address: str, change_context: ChangeContext) -> None:
-    for spec in _name_resources(combined.view):
+def _repoint_dns_names(
+    combined: TransactionBuilder, previous: str, address: str, change_context: ChangeContext
+) -> None:
+    for spec in _dns_name_resources(combined.view):
         if spec.properties.get("address") == previous:
             wanted = ResourceChange(properties={"address": address})
             combined.add(change_resource(combined.view, spec.id, wanted, change_context))

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import takewhile
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.lookup import find_node
-from quorate.control.execution.names import name_problems, name_taken, unknown_name
+from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import Domains, created_domains, domain_path, fault_domains, path_of
@@ -23,7 +23,7 @@ from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, warnin
 from quorate.model.records import guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 
-NodeDomains = Mapping[int, str]
+FaultDomainByNode = Mapping[int, str]
 """The name of the innermost fault domain of each node, or "" if it is in none."""
 
 
@@ -32,7 +32,7 @@ def list_fault_domains(context: ReadContext) -> FaultDomainList:
     view = context.view
     domains = fault_domains(view)
     nodes: dict[str, list[str]] = {}
-    for node, place in _places(view).items():
+    for node, place in _innermost_domains(view).items():
         nodes.setdefault(place.casefold(), []).append(node_name(view, node))
     ordered = sorted(
         domains.values(), key=lambda one: [each.name.casefold() for each in domain_path(domains, one.name)]
@@ -64,10 +64,18 @@ def create_fault_domain(
     )
     problems = _name_problems(domains, new)
     domains[new.name.casefold()] = new
-    problems += parent_problems(domains, new)
+    problems += validate_parent_domain(domains, new)
     if problems:
         raise Refused(problems)
-    return _write(view, domains, _kept(view, domains, new.name), _places(view), change_context, "create", new.name)
+    return _build_transaction(
+        view,
+        domains,
+        _persistent_domains(view, domains, new.name),
+        _innermost_domains(view),
+        change_context,
+        "create",
+        new.name,
+    )
 
 
 def change_fault_domain(
@@ -82,13 +90,17 @@ def change_fault_domain(
     problems = _name_problems(domains, changed) if old != new else []
     del domains[old]
     domains[new] = changed
-    problems += parent_problems(domains, changed)
+    problems += validate_parent_domain(domains, changed)
     if problems:
         raise Refused(problems)
     domains |= {key: replace(one, parent=changed.name) for key, one in domains.items() if one.parent.casefold() == old}
-    places = {node: changed.name if place.casefold() == old else place for node, place in _places(view).items()}
+    places = {
+        node: changed.name if place.casefold() == old else place for node, place in _innermost_domains(view).items()
+    }
     verb = "rename" if changed.name != previous.name else "set"
-    return _write(view, domains, _kept(view, domains, changed.name), places, change_context, verb, changed.name)
+    return _build_transaction(
+        view, domains, _persistent_domains(view, domains, changed.name), places, change_context, verb, changed.name
+    )
 
 
 def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -97,12 +109,14 @@ def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeCont
     one = _require(domains, name)
     folded = one.name.casefold()
     inside = [each.name for each in domains.values() if each.parent.casefold() == folded]
-    inside += [node_name(view, node) for node, place in _places(view).items() if place.casefold() == folded]
+    inside += [node_name(view, node) for node, place in _innermost_domains(view).items() if place.casefold() == folded]
     if inside:
         contents = ", ".join(sorted(inside))
         raise Refused([error("fault_domain_in_use", where="name", kind=one.kind, name=one.name, contents=contents)])
     del domains[folded]
-    return _write(view, domains, _kept(view, domains), _places(view), change_context, "delete", one.name)
+    return _build_transaction(
+        view, domains, _persistent_domains(view, domains), _innermost_domains(view), change_context, "delete", one.name
+    )
 
 
 def import_fault_domains(
@@ -134,18 +148,20 @@ def import_fault_domains(
             elif node is not None:
                 places[node.node] = one.name
     for rank, one in enumerate(takewhile(has_room, domains.values())):
-        problems += parent_problems(domains, one, f"domains.{rank}.parent")
+        problems += validate_parent_domain(domains, one, f"domains.{rank}.parent")
     if problems:
         raise Refused(problems)
-    change = _write(view, domains, domains, places, change_context, "import", "fault domains")
-    return replace(change, result=replace(change.result, warnings=tuple(_losses(view, domains, places))))
+    change = _build_transaction(view, domains, domains, places, change_context, "import", "fault domains")
+    return replace(change, result=replace(change.result, warnings=tuple(_import_warnings(view, domains, places))))
 
 
-def _losses(view: ClusterView, domains: Domains, places: NodeDomains) -> Iterator[Problem]:
+def _import_warnings(view: ClusterView, domains: Domains, places: FaultDomainByNode) -> Iterator[Problem]:
     previous = fault_domains(view)
     if deleted := [f"{previous[key].kind} {previous[key].name}" for key in sorted(previous.keys() - domains.keys())]:
         yield warning("fault_domains_deleted", where="domains", names=", ".join(deleted))
-    if left := [node_name(view, node) for node, place in _places(view).items() if place and not places[node]]:
+    if left := [
+        node_name(view, node) for node, place in _innermost_domains(view).items() if place and not places[node]
+    ]:
         yield warning("nodes_leave_fault_domains", where="domains", nodes=", ".join(left))
 
 
@@ -154,24 +170,26 @@ def restore_fault_domains(
 ) -> Transaction[ChangeResult]:
     """Revert the fault domain record to an earlier version. Nodes stay in their innermost fault domains."""
     domains = {**fault_domains(view), **wanted.domains}
-    return _write(view, domains, wanted.domains, _places(view), change_context, "set", "fault domains")
+    return _build_transaction(
+        view, domains, wanted.domains, _innermost_domains(view), change_context, "set", "fault domains"
+    )
 
 
-def _places(view: ClusterView) -> dict[int, str]:
+def _innermost_domains(view: ClusterView) -> dict[int, str]:
     return {node: next(reversed(path_of(known.record)), "") for node, known in sorted(view.nodes.items())}
 
 
-def _kept(view: ClusterView, domains: Domains, changed: str = "") -> Domains:
+def _persistent_domains(view: ClusterView, domains: Domains, changed: str = "") -> Domains:
     """Return the fault domains that persist even without nodes: the stored ones, and `changed` with its parents."""
     stay = created_domains(view).domains.keys() | {one.name.casefold() for one in domain_path(domains, changed)}
     return {key: one for key, one in domains.items() if key in stay}
 
 
-def _write(
+def _build_transaction(
     view: ClusterView,
     domains: Domains,
     kept: Domains,
-    places: NodeDomains,
+    places: FaultDomainByNode,
     change_context: ChangeContext,
     verb: str,
     name: str,
@@ -190,7 +208,7 @@ def _write(
         guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
         *(guard(f"{keys.SPEC_NODE}{node}", known) for node, known in sorted(view.nodes.items())),
     )
-    return audited(Transaction(guards, tuple(writes), done), change_context, verb, "fault domain")
+    return with_audit(Transaction(guards, tuple(writes), done), change_context, verb, "fault domain")
 
 
 def with_fault_domains(node: NodeSpec, path: Iterable[FaultDomain]) -> NodeSpec:
@@ -203,25 +221,25 @@ def with_fault_domains(node: NodeSpec, path: Iterable[FaultDomain]) -> NodeSpec:
 def _require(domains: Domains, name: str) -> FaultDomain:
     found = domains.get(name.casefold())
     if found is None:
-        raise Refused([unknown_name("fault domain", name, [one.name for one in domains.values()], "name")])
+        raise Refused([unknown_name_error("fault domain", name, [one.name for one in domains.values()], "name")])
     return found
 
 
 def _name_problems(domains: Domains, one: FaultDomain, where: str = "name") -> list[Problem]:
     problems = name_problems(one.name, where, host=True)
     if one.name.casefold() in domains:
-        problems.append(name_taken("fault domain", one.name, where))
+        problems.append(name_in_use_error("fault domain", one.name, where))
     return problems
 
 
-def parent_problems(domains: Domains, one: FaultDomain, where: str = "parent") -> list[Problem]:
+def validate_parent_domain(domains: Domains, one: FaultDomain, where: str = "parent") -> list[Problem]:
     """Return a problem if a fault domain's parent is missing, unknown or of the wrong kind, else an empty list."""
     if not one.parent:
         return [error("chassis_without_rack", where=where, name=one.name)] if one.kind == "chassis" else []
     parent = domains.get(one.parent.casefold())
     if parent is None:
         others = [each.name for each in domains.values() if each is not one]
-        return [unknown_name("fault domain", one.parent, others, where)]
+        return [unknown_name_error("fault domain", one.parent, others, where)]
     if KINDS.index(one.kind) == KINDS.index(parent.kind) + 1:
         return []
     return [

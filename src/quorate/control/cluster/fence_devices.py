@@ -9,11 +9,19 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_node
-from quorate.control.execution.names import name_problems, name_taken, unknown_name
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
+from quorate.control.execution.read_context import cache_freshness
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.core.fencing.targets import agent_parameters
 from quorate.core.view.cluster_view import ClusterView
@@ -45,10 +53,10 @@ from quorate.schema.fencing import (
     NewFenceDevice,
 )
 
-SETTINGS: Final = ("agent", "action", "level", "delay_ms", "retries", "timeout_s", "managed_by")
+DEVICE_SETTING_NAMES: Final = ("agent", "action", "level", "delay_ms", "retries", "timeout_s", "managed_by")
 """The settings of a fence device, except for its plugs and the parameters of its agent."""
 
-NO_PLUG: Final = "no-such-plug.invalid"
+NONEXISTENT_PLUG: Final = "no-such-plug.invalid"
 """A plug that no device has. Some agents use the plug as a host name."""
 
 _PARAMETER: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,60}")
@@ -60,7 +68,7 @@ def create_device(
     """Create a fence device. `installed` is True if the node that handles the request has the fence agent."""
     problems = device_problems(request)
     if view.find(view.fence_devices, request.name) is not None:
-        problems.append(name_taken("fence_device", request.name, "name"))
+        problems.append(name_in_use_error("fence_device", request.name, "name"))
     plugs = _plugs_by_number(view, request.plugs, problems)
     if problems:
         raise Refused(problems)
@@ -82,7 +90,7 @@ def create_device(
     key = _key(request.name)
     result = ChangeResult(id=request.name, name=request.name, warnings=warnings)
     change = Transaction((guard(key, None),), (put(key, device),), result)
-    return audited(
+    return with_audit(
         change, change_context, "create", "fence_device", f"{request.agent} for {', '.join(sorted(request.plugs))}"
     )
 
@@ -125,13 +133,13 @@ def change_device(
         plugs=device.plugs if request.plugs is None else request.plugs,
         parameters={n: v for n, v in values.items() if n not in secret_names},
         secrets={n: v for n, v in values.items() if n in secret_names},
-        **{n: getattr(device if getattr(request, n) is None else request, n) for n in SETTINGS},
+        **{n: getattr(device if getattr(request, n) is None else request, n) for n in DEVICE_SETTING_NAMES},
     )
     problems = device_problems(requested)
     plugs = device.plugs if request.plugs is None else _plugs_by_number(view, request.plugs, problems)
     if problems:
         raise Refused(problems)
-    device = replace(device, plugs=plugs, **{n: getattr(requested, n) for n in SETTINGS})
+    device = replace(device, plugs=plugs, **{n: getattr(requested, n) for n in DEVICE_SETTING_NAMES})
     left = {n: v for n, v in device.parameters.items() if n not in given}
     changed = with_secrets(
         replace(device, parameters={**left, **requested.parameters}),
@@ -144,7 +152,7 @@ def change_device(
         return no_change(result)
     key = _key(device.name)
     change = Transaction((guard(key, current),), (put(key, changed),), result)
-    return audited(change, change_context, "set", "fence_device")
+    return with_audit(change, change_context, "set", "fence_device")
 
 
 def _plugs_by_number(view: ClusterView, plugs: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
@@ -158,7 +166,7 @@ def delete_device(view: ClusterView, name: str, change_context: ChangeContext) -
     key = _key(device.name)
     known = view.fence_devices[device.name.casefold()]
     change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=device.name, name=device.name))
-    return audited(change, change_context, "delete", "fence_device")
+    return with_audit(change, change_context, "delete", "fence_device")
 
 
 def find_device(view: ClusterView, name: str) -> FenceDevice:
@@ -166,7 +174,7 @@ def find_device(view: ClusterView, name: str) -> FenceDevice:
     known = view.fence_devices.get(name.casefold())
     if known is None:
         names = [entry.record.name for entry in view.fence_devices.values()]
-        raise Refused([unknown_name("fence_device", name, names, "fence_device")])
+        raise Refused([unknown_name_error("fence_device", name, names, "fence_device")])
     return known.record
 
 
@@ -208,7 +216,7 @@ def list_devices(context: Context) -> FenceDeviceList:
     covered = {node for known in view.fence_devices.values() for node in known.record.plugs}
     without = tuple(node_name(view, node) for node in sorted(view.nodes) if str(node) not in covered)
     return FenceDeviceList(
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         devices=tuple(_device(view, view.fence_devices[name].record) for name in names),
         without=without if names else (),
     )
@@ -251,7 +259,7 @@ def _device(view: ClusterView, device: FenceDevice) -> FenceDeviceView:
     )
 
 
-async def check_device(context: Context, name: str) -> FenceTest:
+async def run_device_test(context: Context, name: str) -> FenceTest:
     """Test a fence device without powering anything off: query the status of the device and of every plug.
 
     Raises Refused if the device is unknown, or if its secrets cannot be decrypted.
@@ -274,7 +282,9 @@ async def check_device(context: Context, name: str) -> FenceTest:
         checks.append(_plug_check(view, number, result))
     if len(device.plugs) > 1 and all(check.found == "on" for check in checks[1:]):
         # An agent for a single machine, such as fence_ipmilan, ignores the plug and would fence the wrong node.
-        inputs = agent_parameters(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
+        inputs = agent_parameters(
+            replace(device, plugs={"0": NONEXISTENT_PLUG}), secrets, 0, NONEXISTENT_PLUG, "status"
+        )
         if (await context.agents.call(device.agent, inputs, timeout_s)).status == 0:
             found = "the agent ignores the plug, and would power off the wrong machine; create one device for each node"
             checks.append(FenceCheck(action="status", succeeded=False, found=found))

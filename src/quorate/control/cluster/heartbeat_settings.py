@@ -17,11 +17,11 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning
 
-MIN_THRESHOLD: Final = 3
+MIN_MISSED_HEARTBEATS: Final = 3
 """The lowest allowed number of missed heartbeats before a node is considered unreachable.
 
 Two heartbeats can be lost by chance. Windows Server failover clusters have the same limit (behaviours 02 §4.1)."""
-MIN_DELAY_MS: Final = 20
+MIN_HEARTBEAT_INTERVAL_MS: Final = 20
 
 
 def timing_problems(cluster: ClusterSpec) -> list[Problem]:
@@ -47,7 +47,7 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     return found
 
 
-def with_settled_profile(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
+def with_profile_transition(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
     """Return the changed cluster spec, remembering the previous timing profile if the profile changes.
 
     `settled_profile` names the profile that etcd still uses. It is empty in clusters created by an older release.
@@ -57,7 +57,7 @@ def with_settled_profile(previous: ClusterSpec, changed: ClusterSpec) -> Cluster
     return replace(changed, settled_profile=previous.profile)
 
 
-def takeover_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem, ...]:
+def failover_time_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem, ...]:
     """Return a warning if a change of the lease or timing profile alters the worst-case failover time."""
     previous = view.cluster_spec
     if (previous.profile, previous.lease_ms) == (changed.profile, changed.lease_ms):
@@ -73,13 +73,13 @@ def _minimum_problems(cluster: ClusterSpec, distance: Locality) -> list[Problem]
     found: list[Problem] = []
     settings = heartbeat_settings_of(cluster)
     threshold, delay_ms = settings.thresholds[distance], settings.delays_ms[distance]
-    if 0 < threshold < MIN_THRESHOLD:
+    if 0 < threshold < MIN_MISSED_HEARTBEATS:
         name = f"{distance}_threshold"
-        where, minimum = f"properties.{name}", MIN_THRESHOLD
+        where, minimum = f"properties.{name}", MIN_MISSED_HEARTBEATS
         found.append(error("heartbeat_threshold_small", where=where, property=name, value=threshold, least=minimum))
-    if 0 < delay_ms < MIN_DELAY_MS:
+    if 0 < delay_ms < MIN_HEARTBEAT_INTERVAL_MS:
         name = f"{distance}_delay_ms"
-        where, minimum = f"properties.{name}", MIN_DELAY_MS
+        where, minimum = f"properties.{name}", MIN_HEARTBEAT_INTERVAL_MS
         found.append(error("heartbeat_delay_small", where=where, property=name, value=delay_ms, least=minimum))
     return found
 

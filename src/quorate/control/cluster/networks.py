@@ -9,9 +9,9 @@ from __future__ import annotations
 import ipaddress
 from typing import Any
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.lookup import find_interface, find_network
-from quorate.control.execution.names import name_problems, name_taken, rename_index_entry
+from quorate.control.execution.names import name_in_use_error, name_problems, update_name_index
 from quorate.core.network.network_state import network_status
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -41,7 +41,7 @@ def change_network(
     wanted = replace(spec, **dict[str, Any](values))
     if wanted == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    problems = _role_problems(view, spec, wanted)
+    problems = _role_change_problems(view, spec, wanted)
     if problems:
         raise Refused(problems)
     change = Transaction(
@@ -49,7 +49,7 @@ def change_network(
         writes=(put(keys.SPEC_NETWORK + spec.id, wanted),),
         result=ChangeResult(id=spec.id, name=spec.name),
     )
-    return audited(change, change_context, "change", "network")
+    return with_audit(change, change_context, "change", "network")
 
 
 def rename_network(
@@ -61,17 +61,17 @@ def rename_network(
     problems += name_problems(request.name, "name")
     same = spec is not None and request.name.casefold() == spec.name.casefold()
     if not same and view.find(view.networks, request.name) is not None:
-        problems.append(name_taken("network", request.name, "name"))
+        problems.append(name_in_use_error("network", request.name, "name"))
     if spec is None or problems:
         raise Refused(problems)
     if request.name == spec.name:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    name_guards, name_writes = rename_index_entry("network", spec.id, spec.name, request.name)
+    name_guards, name_writes = update_name_index("network", spec.id, spec.name, request.name)
     guards = [_guard(view, spec), *name_guards]
     writes = [put(keys.SPEC_NETWORK + spec.id, replace(spec, name=request.name)), *name_writes]
     _rename_in_nodes(view, spec.name, request.name, guards, writes)
     change = Transaction(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=request.name))
-    return audited(change, change_context, "rename", "network", f"it was {spec.name}")
+    return with_audit(change, change_context, "rename", "network", f"it was {spec.name}")
 
 
 def change_interface(
@@ -96,14 +96,14 @@ def change_interface(
         writes=(put(keys.SPEC_NETWORK + network.id, wanted),),
         result=ChangeResult(id=network.id, name=name),
     )
-    return audited(change, change_context, "change", "interface")
+    return with_audit(change, change_context, "change", "interface")
 
 
-def _role_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) -> list[Problem]:
+def _role_change_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) -> list[Problem]:
     """Refuse a role that strands a virtual IP or leaves no heartbeat network (behaviours 01 §5.1)."""
     problems: list[Problem] = []
     if wanted.role in {"none", "cluster"} and spec.role not in {"none", "cluster"}:
-        for resource in address_resources_on(view, spec):
+        for resource in virtual_ips_on_network(view, spec):
             problems.append(error("network_in_use", where="properties.role", resource=resource, network=spec.name))
     if spec.carries_heartbeats and not wanted.carries_heartbeats:
         others = [k.record for k in view.networks.values() if k.record.carries_heartbeats and k.record.id != spec.id]
@@ -112,7 +112,7 @@ def _role_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) ->
     return problems
 
 
-def address_resources_on(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...]:
+def virtual_ips_on_network(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...]:
     """Return the names of the `ip_address` resources that use this network, by address or by name."""
     subnets = [ipaddress.ip_network(prefix) for prefix in spec.prefixes]
 

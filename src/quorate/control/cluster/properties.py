@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from quorate.control.cluster.core_group import change_address, update_dns_names
-from quorate.control.cluster.heartbeat_settings import takeover_warnings, timing_problems, with_settled_profile
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.cluster.core_group import change_cluster_address, update_dns_names
+from quorate.control.cluster.heartbeat_settings import failover_time_warnings, timing_problems, with_profile_transition
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import name_problems
 from quorate.control.groups.placement_warnings import cluster_placement_warnings, time_zone_problems
@@ -40,16 +40,16 @@ def change_cluster(
     if has_errors(problems):
         raise Refused(problems)
     address = values.pop(ADDRESS.name, None)
-    changed = with_settled_profile(known.record, replace(known.record, **fields_of(CLUSTER, values)))
+    changed = with_profile_transition(known.record, replace(known.record, **fields_of(CLUSTER, values)))
     problems = timing_problems(changed) + schedule_problems(changed) + time_zone_problems(changed)
     if problems:
         raise Refused(problems)
     combined, warnings, operation = TransactionBuilder(view), cluster_placement_warnings(view, changed), ""
-    warnings += takeover_warnings(view, changed)
+    warnings += failover_time_warnings(view, changed)
     if changed != known.record:
-        combined.add(write_cluster(known, changed, change_context, "set"))
+        combined.add(write_cluster_spec(known, changed, change_context, "set"))
     if address is not None:
-        made = change_address(combined.view, str(address), change_context)
+        made = change_cluster_address(combined.view, str(address), change_context)
         combined.add(made)
         values[ADDRESS.name], operation = address, made.result.operation
         warnings += made.result.warnings
@@ -57,7 +57,7 @@ def change_cluster(
     if not combined.writes:
         return no_change(replace(done, changed=False, warnings=()))
     detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
-    return audited(combined.build(done), change_context, "set", "cluster", detail)
+    return with_audit(combined.build(done), change_context, "set", "cluster", detail)
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -71,7 +71,7 @@ def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transac
     if found is None or not found.used:
         return no_change(replace(done, changed=False))
     released = replace(known.record, failover_resumed_at_s=change_context.at_s)
-    return write_cluster(
+    return write_cluster_spec(
         known, released, change_context, "resume-failover", f"nodes that had been declared down: {found.used}"
     )
 
@@ -88,13 +88,13 @@ def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeCo
     names = published.result.name
     later = (warning("name_being_published", where="name", names=names),) if names else ()
     combined = TransactionBuilder(view)
-    combined.add(write_cluster(known, replace(known.record, name=request.name), change_context, "rename"))
+    combined.add(write_cluster_spec(known, replace(known.record, name=request.name), change_context, "rename"))
     combined.add(published)
     done = ChangeResult(id=known.record.id, name=request.name, warnings=later)
-    return audited(combined.build(done), change_context, "rename", "cluster", f"it was {known.record.name}")
+    return with_audit(combined.build(done), change_context, "rename", "cluster", f"it was {known.record.name}")
 
 
-def write_cluster(
+def write_cluster_spec(
     known: Versioned[ClusterSpec],
     changed: ClusterSpec,
     change_context: ChangeContext,
@@ -108,10 +108,10 @@ def write_cluster(
         writes=(put(keys.SPEC_CLUSTER, changed),),
         result=ChangeResult(id=changed.id, name=changed.name, warnings=warnings),
     )
-    return audited(change, change_context, verb, "cluster", detail)
+    return with_audit(change, change_context, verb, "cluster", detail)
 
 
-def upgrade_level(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def upgrade_functional_level(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Raise the functional level to the release that every node runs.
 
     The functional level can never be lowered again: nodes with an older release are not admitted any more.
@@ -125,7 +125,7 @@ def upgrade_level(view: ClusterView, change_context: ChangeContext) -> Transacti
     if target <= level:
         return no_change(ChangeResult(id=known.record.id, name=known.record.name, changed=False))
     raised = replace(known.record, functional_level=target)
-    change = write_cluster(known, raised, change_context, "upgrade-level", f"{level} to {target}")
+    change = write_cluster_spec(known, raised, change_context, "upgrade-level", f"{level} to {target}")
     if not change_context.preview:
         return change
     level_warning = warning("level_would_rise", where="cluster", level=level, target=target)

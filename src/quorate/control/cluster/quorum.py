@@ -9,10 +9,10 @@ import ipaddress
 import posixpath
 from typing import Final, get_args
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.disk_users import disk_in_use_problems
 from quorate.control.execution.lookup import find_node
-from quorate.control.execution.names import unknown_input
+from quorate.control.execution.names import unknown_value_error
 from quorate.core.quorum.votes import LIGHT_VOTERS, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -24,7 +24,7 @@ from quorate.model.records import guard
 from quorate.model.text.formatting import pluralize
 from quorate.schema.quorum import QuorumRequest
 
-MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)
+QUORUM_MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)
 
 
 def set_quorum(
@@ -37,8 +37,8 @@ def set_quorum(
     previous = view.quorum_spec
     problems = [*storage_problems]
     model = request.model if request.model is not None else previous.model
-    if model not in MODELS:
-        problems.append(unknown_input("quorum model", model, MODELS, "model"))
+    if model not in QUORUM_MODELS:
+        problems.append(unknown_value_error("quorum model", model, QUORUM_MODELS, "model"))
         raise Refused(problems)
     kind, path = requested_storage(request)
     problems += _storage_problems(request, previous, model, kind, path)
@@ -70,7 +70,7 @@ def set_quorum(
         return no_change(done)
     change = Transaction((guard(keys.SPEC_QUORUM, view.quorum),), (put(keys.SPEC_QUORUM, wanted),), done)
     detail = f"{wanted.model} {wanted.kind} {wanted.path}".strip()
-    return audited(change, change_context, "set", "quorum", detail)
+    return with_audit(change, change_context, "set", "quorum", detail)
 
 
 def requested_storage(request: QuorumRequest) -> tuple[StorageKind, str]:

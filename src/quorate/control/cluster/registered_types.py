@@ -7,11 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
-from quorate.control.execution.names import name_taken, unknown_name
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
+from quorate.control.execution.names import name_in_use_error, unknown_name_error
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.wait import Condition, Outcome
-from quorate.control.groups.resource_definition import spec_problems, with_type_requirements
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
+from quorate.control.groups.resource_definition import validate_resource_spec, with_type_requirements
 from quorate.core.eligibility.missing_types import type_report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -32,7 +40,7 @@ def register_type(
         return no_change(ChangeResult(id=name, name=name, changed=False))
     problems = registration_problems(record, change_context.types, len(view.registered_types.keys() | {name}))
     if known is None and _registered_name(view, name) is not None:
-        problems.append(name_taken("resource_type", name, "name"))
+        problems.append(name_in_use_error("resource_type", name, "name"))
     if problems:
         raise Refused(problems)
     if change_context.preview:  # it leaves no record, so it must not run code
@@ -40,12 +48,14 @@ def register_type(
     elif isinstance(manifest := change_context.types.read_code(name, record.code), str):
         problems.append(error("type_code_unusable", where="code", type=name, reason=manifest))
     else:
-        problems += [problem for spec in _users(view, name) for problem in _incompatibilities(view, spec, manifest)]
+        problems += [
+            problem for spec in _resources_of_type(view, name) for problem in _incompatibilities(view, spec, manifest)
+        ]
     if has_errors(problems):
         raise Refused(problems)
     key, result = keys.SPEC_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
     change = Transaction((guard(key, known),), (put(key, record),), result)
-    return audited(change, change_context, "register", "resource_type", f"version {record.version}")
+    return with_audit(change, change_context, "register", "resource_type", f"version {record.version}")
 
 
 def registration_problems(record: RegisteredType, types: TypeCatalogue, count: int) -> list[Problem]:
@@ -74,7 +84,7 @@ def _registered_name(view: ClusterView, name: str) -> str | None:
 def _incompatibilities(view: ClusterView, spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
     reasons = [
         problem.what
-        for problem in spec_problems(spec, manifest.with_secrets(spec.secrets))
+        for problem in validate_resource_spec(spec, manifest.with_secrets(spec.secrets))
         if problem.severity is Severity.ERROR
     ]
     # Failover relies on fields stored in the spec, such as the required proof that the previous owner is off.
@@ -97,26 +107,26 @@ def unregister_type(view: ClusterView, name: str, change_context: ChangeContext)
     if known is None and _is_built_in(change_context.types, name):
         raise Refused([error("type_not_removable", where="name", type=name)])
     if known is None:
-        raise Refused([unknown_name("registered resource type", name, view.registered_types, "name")])
-    if users := _users(view, name):
+        raise Refused([unknown_name_error("registered resource type", name, view.registered_types, "name")])
+    if users := _resources_of_type(view, name):
         names = ", ".join(map(view.resource_name, users))
         raise Refused(
             [error("type_in_use", where="name", type=name, resources=names, first=view.resource_name(users[0]))]
         )
     key = keys.SPEC_TYPE + name  # `create_resource` writes this key again, so the guard also covers a new resource
     change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=name, name=name))
-    return audited(change, change_context, "unregister", "resource_type")
+    return with_audit(change, change_context, "unregister", "resource_type")
 
 
-def _users(view: ClusterView, name: str) -> list[ResourceSpec]:
+def _resources_of_type(view: ClusterView, name: str) -> list[ResourceSpec]:
     users = (known.record for known in view.stored_resources.values() if known.record.type == name)
     return sorted(users, key=lambda spec: spec.name.casefold())
 
 
-def until_type_distributed(name: str) -> Condition:
+def until_type_distributed(name: str) -> WaitCondition:
     """Return a wait condition: every node that is up has applied the registration or removal of a type."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.registered_types.get(name)
         version = known.record.version if known is not None else None
         knows = all(type_report(view, node).received.get(name) == version for node in view.authority.up())

@@ -7,8 +7,8 @@ each node.
 from __future__ import annotations
 
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_title
@@ -28,7 +28,7 @@ def find_evicted_node(view: ClusterView, key: str) -> EvictedNode:
     return found
 
 
-def replace_keys(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def start_key_rotation(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Start a rotation of the shared keys. It supersedes a rotation that is still in progress."""
     cluster, known = cluster_record(view).record, view.key_change
     begun = next_rotation(known.record if known is not None else None)
@@ -37,7 +37,7 @@ def replace_keys(view: ClusterView, change_context: ChangeContext) -> Transactio
         (put(keys.KEY_CHANGE, begun),),
         ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(_restart_warnings(view))),
     )
-    return audited(change, change_context, "replace keys", "cluster")
+    return with_audit(change, change_context, "replace keys", "cluster")
 
 
 def _restart_warnings(view: ClusterView) -> list[Problem]:
@@ -49,12 +49,12 @@ def _restart_warnings(view: ClusterView) -> list[Problem]:
     return [warning("groups_restart_with_new_keys", where="cluster", node=view.nodes[up[0]].record.name)]
 
 
-def until_keys_replaced(view: ClusterView, done: ChangeResult) -> Condition:
+def until_keys_replaced(view: ClusterView, done: ChangeResult) -> WaitCondition:
     """Return a condition that is met when every node that is up rejects the old shared keys."""
     del done
     begun = view.key_change.record.number if view.key_change is not None else 0
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.key_change
         ended = known is not None and known.record.number >= begun and known.record.step == "done"
         return "done" if ended else "pending"
@@ -62,17 +62,17 @@ def until_keys_replaced(view: ClusterView, done: ChangeResult) -> Condition:
     return check
 
 
-def newest_key_number(view: ClusterView) -> int:
+def latest_key_generation(view: ClusterView) -> int:
     """Return the generation number of the cluster's shared keys. It starts at 1, and each rotation raises it."""
     return view.key_change.record.number if view.key_change is not None else 1
 
 
-def key_rotation_outcome(view: ClusterView) -> Outcome:
+def key_rotation_outcome(view: ClusterView) -> WaitOutcome:
     """Return `done` if no rotation of the shared keys is in progress, otherwise `pending`."""
     return "done" if view.key_change is None or view.key_change.record.step == "done" else "pending"
 
 
-def key_problems(view: ClusterView) -> list[Problem]:
+def key_rotation_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning if a rotation of the shared keys is in progress."""
     known = view.key_change
     if known is None or key_rotation_outcome(view) == "done":

@@ -14,9 +14,9 @@ from collections.abc import Container, Mapping
 from typing import Final, get_args
 
 from quorate.control.execution.access import Caller, Role
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete, put, with_audit
 from quorate.control.execution.credentials import node_credential, valid_credentials
-from quorate.control.execution.names import name_problems, unknown_input, unknown_name
+from quorate.control.execution.names import name_problems, unknown_name_error, unknown_value_error
 from quorate.control.execution.read_context import ReadContext, format_rfc3339
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
@@ -37,11 +37,11 @@ from quorate.schema.users import SessionList, SessionView
 
 SESSION_ID_LENGTH: Final = 12
 """The length of the hash prefix that is shown as a session's id."""
-EXTEND_INTERVAL_S: Final = 300.0
+SESSION_EXTEND_INTERVAL_S: Final = 300.0
 """The minimum interval between extensions of a session, because each one is a write."""
-MAX_SESSIONS: Final = 20
+MAX_SESSIONS_PER_USER: Final = 20
 """The maximum number of console sessions per user. A further sign-in ends the oldest session."""
-MAX_DELETIONS: Final = 100
+MAX_DELETES_PER_TRANSACTION: Final = 100
 """The maximum number of sessions, and of sign-in links, that one transaction deletes."""
 
 
@@ -68,7 +68,7 @@ def set_password(
     if not role:
         problems.append(error("role_needed", where="role", name=quoted(name)))
     elif role not in get_args(RoleName):
-        problems.append(unknown_input("role", role, get_args(RoleName), "role"))
+        problems.append(unknown_value_error("role", role, get_args(RoleName), "role"))
     if problems:
         raise Refused(problems)
     key = keys.PASSWORD + name.casefold()
@@ -79,7 +79,7 @@ def set_password(
         (put(key, record), *session_deletions(view, name)),
         ChangeResult(id=name.casefold(), name=name, warnings=_higher_role_warnings(view, record, change_context.at_s)),
     )
-    return audited(change, change_context, "set password", "user", role)
+    return with_audit(change, change_context, "set password", "user", role)
 
 
 def _higher_role_warnings(view: ClusterView, password: Password, now_s: float) -> tuple[Problem, ...]:
@@ -109,16 +109,19 @@ def create_session(view: ClusterView, session: str, record: ConsoleSession) -> T
     if record.credential not in valid:
         raise Refused([error("sign_in_refused", where="password")])
     unneeded = sessions_to_delete({own: known.record for own, known in view.sessions.items()}, record, valid)
-    key, deletions = keys.SESSION + session, [delete(keys.SESSION + own) for own in unneeded[:MAX_DELETIONS]]
+    key, deletions = (
+        keys.SESSION + session,
+        [delete(keys.SESSION + own) for own in unneeded[:MAX_DELETES_PER_TRANSACTION]],
+    )
     return Transaction((guard(key, None),), (put(key, record), *deletions), record)
 
 
 def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSession, valid: Container[str]) -> list[str]:
     """Return the sessions to delete at a sign-in: the user's oldest ones over the limit, then all invalid ones."""
     ended = {own for own, record in current.items() if not _is_valid(record, valid, new.began_s)}
-    same = [own for own, record in current.items() if own not in ended and _is_of(record, new.name)]
+    same = [own for own, record in current.items() if own not in ended and _belongs_to_user(record, new.name)]
     same.sort(key=lambda own: -current[own].began_s)
-    return [*same[MAX_SESSIONS - 1 :], *sorted(ended)]
+    return [*same[MAX_SESSIONS_PER_USER - 1 :], *sorted(ended)]
 
 
 def new_session(name: str, role: RoleName, credential: str, source: str, now_s: float) -> ConsoleSession:
@@ -132,12 +135,12 @@ def new_session(name: str, role: RoleName, credential: str, source: str, now_s: 
 def extend_session(session: ConsoleSession, now_s: float) -> ConsoleSession | None:
     """Return an administrator's session with its idle timeout renewed, or None if no extension is due."""
     until_s = min(now_s + IDLE_TIMEOUT_S, session.began_s + SESSION_TTL_S)
-    if session.role != "administrator" or until_s < session.until_s + EXTEND_INTERVAL_S:
+    if session.role != "administrator" or until_s < session.until_s + SESSION_EXTEND_INTERVAL_S:
         return None
     return replace(session, until_s=until_s)
 
 
-def create_link(
+def create_sign_in_link(
     view: ClusterView, caller: Caller, own_node: int, code: str, change_context: ChangeContext
 ) -> Transaction[SignInLink]:
     """Create a one-time sign-in link for the caller. `code` is the hash of the code in the link.
@@ -150,11 +153,14 @@ def create_link(
     links = {own: known.record for own, known in view.sign_in_links.items()}
     previous = [own for own, link in links.items() if link.name == caller.name]
     previous += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
-    key, deletions = keys.SIGN_IN_LINK + code, [delete(keys.SIGN_IN_LINK + own) for own in previous[:MAX_DELETIONS]]
+    key, deletions = (
+        keys.SIGN_IN_LINK + code,
+        [delete(keys.SIGN_IN_LINK + own) for own in previous[:MAX_DELETES_PER_TRANSACTION]],
+    )
     return Transaction((guard(key, None),), (put(key, record), *deletions), record)
 
 
-def valid_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLink]:
+def find_valid_sign_in_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLink]:
     """Return the valid sign-in link whose code has the hash `code`. Raises Refused if there is none."""
     known = view.sign_in_links.get(code)
     if known is None or not _is_valid(known.record, valid_credentials(view, now_s), now_s):
@@ -162,11 +168,11 @@ def valid_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLi
     return known
 
 
-def redeem_link(
+def redeem_sign_in_link(
     view: ClusterView, code: str, session: str, source: str, change_context: ChangeContext
 ) -> Transaction[ConsoleSession]:
     """Create a session for the user of a one-time sign-in link, and delete the link. Raises Refused."""
-    known = valid_link(view, code, change_context.at_s)
+    known = find_valid_sign_in_link(view, code, change_context.at_s)
     link, key = known.record, keys.SIGN_IN_LINK + code
     begun = create_session(
         view, session, new_session(link.name, link.role, link.credential, source, change_context.at_s)
@@ -174,7 +180,7 @@ def redeem_link(
     return Transaction((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.result)
 
 
-def caller_of_session(view: ClusterView, known: ConsoleSession | None, now_s: float) -> Caller | None:
+def authenticate_session(view: ClusterView, known: ConsoleSession | None, now_s: float) -> Caller | None:
     """Return the user of a session, or None if the session is missing or no longer valid."""
     if known is None or not _is_valid(known, valid_credentials(view, now_s), now_s):
         return None
@@ -186,12 +192,12 @@ def end_session(view: ClusterView, session_id: str, change_context: ChangeContex
     found = {key: known for key, known in view.sessions.items() if session_id and key.startswith(session_id)}
     if len(found) != 1:
         raise Refused(
-            [unknown_name("session", session_id, [key[:SESSION_ID_LENGTH] for key in view.sessions], "session")]
+            [unknown_name_error("session", session_id, [key[:SESSION_ID_LENGTH] for key in view.sessions], "session")]
         )
     ((key, known),) = found.items()
     done = ChangeResult(id=key[:SESSION_ID_LENGTH], name=known.record.name)
     change = Transaction((guard(keys.SESSION + key, known),), (delete(keys.SESSION + key),), done)
-    return audited(change, change_context, "end session", "user")
+    return with_audit(change, change_context, "end session", "user")
 
 
 def list_sessions(context: ReadContext) -> SessionList:
@@ -218,11 +224,13 @@ def list_sessions(context: ReadContext) -> SessionList:
 
 
 def session_deletions(view: ClusterView, name: str) -> list[Write]:
-    """Return the writes that delete a user's sessions and sign-in links, at most `MAX_DELETIONS` of each."""
-    sessions = (keys.SESSION + own for own, known in view.sessions.items() if _is_of(known.record, name))
-    links = (keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _is_of(known.record, name))
-    return [delete(key) for found in (sessions, links) for key in itertools.islice(found, MAX_DELETIONS)]
+    """Return the writes that delete a user's sessions and sign-in links, at most `MAX_DELETES_PER_TRANSACTION` of each."""
+    sessions = (keys.SESSION + own for own, known in view.sessions.items() if _belongs_to_user(known.record, name))
+    links = (
+        keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _belongs_to_user(known.record, name)
+    )
+    return [delete(key) for found in (sessions, links) for key in itertools.islice(found, MAX_DELETES_PER_TRANSACTION)]
 
 
-def _is_of(record: ConsoleSession | SignInLink, name: str) -> bool:
+def _belongs_to_user(record: ConsoleSession | SignInLink, name: str) -> bool:
     return record.name.casefold() == name.casefold()

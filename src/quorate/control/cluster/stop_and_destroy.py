@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.blocked_units import blocked_unit_warnings
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
-from quorate.control.execution.wait import Condition
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.wait import WaitCondition
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -25,12 +25,12 @@ from quorate.schema.cluster import DestroyRequest
 def stop_cluster(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop every node that is up. Groups that should be online come online again when the cluster starts."""
     cluster = cluster_record(view).record
-    guards, writes = _stopping(view, change_context.at_s)
+    guards, writes = _stop_node_writes(view, change_context.at_s)
     done = ChangeResult(id=cluster.id, name=cluster.name, operation=change_context.id)
     if not writes:
         return no_change(replace(done, changed=False, operation=""))
     change = Transaction(tuple(guards), tuple(writes), done)
-    return audited(change, change_context, "stop", "cluster")
+    return with_audit(change, change_context, "stop", "cluster")
 
 
 def destroy_cluster(
@@ -55,7 +55,7 @@ def destroy_cluster(
                 )
             ]
         )
-    guards, writes = _stopping(view, change_context.at_s)
+    guards, writes = _stop_node_writes(view, change_context.at_s)
     destroyed = replace(
         cluster,
         destroyed=Destruction(
@@ -72,22 +72,22 @@ def destroy_cluster(
             warnings=(*_unreached_warnings(view), *blocked_unit_warnings(view, "the machines")),
         ),
     )
-    return audited(change, change_context, "destroy", "cluster")
+    return with_audit(change, change_context, "destroy", "cluster")
 
 
-def until_all_nodes_left(view: ClusterView, done: ChangeResult) -> Condition:
+def until_all_nodes_left(view: ClusterView, done: ChangeResult) -> WaitCondition:
     """Return a wait condition that is met when every node has stopped and left the cluster."""
     del view, done
     return lambda view: "pending" if view.authority.up() else "done"
 
 
-def still_up_warnings(view: ClusterView) -> tuple[Problem, ...]:
+def running_node_warnings(view: ClusterView) -> tuple[Problem, ...]:
     """Return a warning for each node that has not left the cluster yet."""
     names = [node_name(view, node) for node in sorted(view.authority.up())]
     return tuple(warning("node_still_up", where=f"node.{name}", node=name) for name in names)
 
 
-def _stopping(view: ClusterView, at_s: float) -> tuple[list[Guard], list[Write]]:
+def _stop_node_writes(view: ClusterView, at_s: float) -> tuple[list[Guard], list[Write]]:
     guards: list[Guard] = []
     writes: list[Write] = []
     for node in sorted(view.authority.up()):

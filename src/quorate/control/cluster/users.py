@@ -15,13 +15,13 @@ from quorate.control.execution.change import (
     ChangeContext,
     ChangeResult,
     Transaction,
-    audited,
     delete,
     no_change,
     put,
+    with_audit,
     with_audit_record,
 )
-from quorate.control.execution.names import name_problems, unknown_input, unknown_name
+from quorate.control.execution.names import name_problems, unknown_name_error, unknown_value_error
 from quorate.control.execution.read_context import ReadContext, api_addresses, format_rfc3339, format_utc
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_addresses
@@ -34,9 +34,9 @@ from quorate.model.security.users import MAX_DAYS, RoleName, UserCertificate
 from quorate.model.text.formatting import pluralize
 from quorate.schema.users import UserCertificateRequest, UserList, UserView
 
-WARN_DAYS: Final = 30
-DAY_S: Final = 86_400
-MAX_CERTIFICATES: Final = 100
+EXPIRY_WARNING_DAYS: Final = 30
+SECONDS_PER_DAY: Final = 86_400
+MAX_CERTIFICATES_PER_USER: Final = 100
 """The maximum number of certificates per user, so that one transaction can always revoke them all."""
 
 
@@ -53,12 +53,14 @@ def issue_certificate(
         key: one.record for key, one in view.users.items() if one.record.name.casefold() == request.name.casefold()
     }
     replaced = list[str]()
-    if len(current) >= MAX_CERTIFICATES:
+    if len(current) >= MAX_CERTIFICATES_PER_USER:
         replaced = [key for key, record in current.items() if record.expires_s <= change_context.at_s][:1]
         if not replaced:
-            problems.append(error("too_many_certificates", where="name", name=request.name, most=MAX_CERTIFICATES))
+            problems.append(
+                error("too_many_certificates", where="name", name=request.name, most=MAX_CERTIFICATES_PER_USER)
+            )
     if request.role not in get_args(RoleName):
-        problems.append(unknown_input("role", request.role, get_args(RoleName), "role"))
+        problems.append(unknown_value_error("role", request.role, get_args(RoleName), "role"))
     if not 1 <= request.days <= MAX_DAYS:
         problems.append(error("certificate_days", where="days", days=request.days, most=MAX_DAYS))
     if key_hash is None:
@@ -71,7 +73,7 @@ def issue_certificate(
         name=request.name,
         role=_role(request.role),
         issued_at=format_rfc3339(change_context.at_s),
-        expires_s=int(change_context.at_s) + request.days * DAY_S,
+        expires_s=int(change_context.at_s) + request.days * SECONDS_PER_DAY,
         days=request.days,
         author=change_context.author,
     )
@@ -106,8 +108,8 @@ def renew_certificate(
     if not known.record.is_renewable:
         validity = pluralize(known.record.days, "day")
         raise Refused([error("certificate_not_renewable", where="certificate_request", validity=validity)])
-    renewed = replace(known.record, expires_s=int(change_context.at_s) + known.record.days * DAY_S)
-    if renewed.expires_s < known.record.expires_s + DAY_S:
+    renewed = replace(known.record, expires_s=int(change_context.at_s) + known.record.days * SECONDS_PER_DAY)
+    if renewed.expires_s < known.record.expires_s + SECONDS_PER_DAY:
         return no_change(known.record)
     key = keys.USER + key_hash
     change = Transaction((guard(key, known),), (put(key, renewed),), renewed)
@@ -123,12 +125,12 @@ def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> 
     credential, even those that this transaction does not delete.
 
     The transaction has no guards, because the user could make them fail indefinitely. So it can miss a certificate that
-    is issued concurrently: `revoke_remaining` must follow.
+    is issued concurrently: `revoke_remaining_access` must follow.
     """
     records = _access_records(view)
     found = {key: record for key, record in records.items() if record.name.casefold() == name.casefold()}
     if not found:
-        raise Refused([unknown_name("user", name, {record.name for record in records.values()}, "user")])
+        raise Refused([unknown_name_error("user", name, {record.name for record in records.values()}, "user")])
     shown = next(iter(found.values())).name
     has_given = any(record.author.casefold() == name.casefold() for key, record in records.items() if key not in found)
     could_give = has_given or any(record.role == "administrator" for record in found.values())
@@ -140,10 +142,10 @@ def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> 
     )
     certificates = sum(key.startswith(keys.USER) for key in found)
     parts = [pluralize(certificates, "certificate")] + ["the password"] * (len(found) - certificates)
-    return audited(change, change_context, "revoke", "user", " and ".join(parts) if len(found) > 1 else "")
+    return with_audit(change, change_context, "revoke", "user", " and ".join(parts) if len(found) > 1 else "")
 
 
-def revoke_remaining(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def revoke_remaining_access(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Revoke any credentials that a user obtained concurrently with `revoke_user`. No-op if there are none."""
     if any(record.name.casefold() == name.casefold() for record in _access_records(view).values()):
         return revoke_user(view, name, change_context)
@@ -183,7 +185,7 @@ def list_users(context: ReadContext) -> UserList:
     return UserList(users=tuple(sorted((*certificates, *passwords), key=lambda one: (one.name, one.issued_at))))
 
 
-def user_problems(view: ClusterView, now_s: float) -> list[Problem]:
+def certificate_expiry_warnings(view: ClusterView, now_s: float) -> list[Problem]:
     """Return a warning for each user whose access has expired or will expire soon.
 
     There is no warning for a certificate that has been replaced. An expired certificate is harmless, and revoking it
@@ -198,7 +200,7 @@ def user_problems(view: ClusterView, now_s: float) -> list[Problem]:
         at, where = format_utc(record.expires_s), f"user.{name}"
         if left_s < 0 and record is last[name.casefold()]:
             found.append(warning("user_certificate_expired", where=where, user=name, role=role))
-        elif 0 <= left_s < _warned_s(record) and record is last_in_role[name.casefold(), role]:
+        elif 0 <= left_s < _expiry_warning_period_s(record) and record is last_in_role[name.casefold(), role]:
             if record.is_renewable:
                 found.append(warning("user_certificate_expires", where=where, user=name, at=at))
             else:
@@ -206,8 +208,8 @@ def user_problems(view: ClusterView, now_s: float) -> list[Problem]:
     return found
 
 
-def _warned_s(record: UserCertificate) -> float:
-    return min(WARN_DAYS, record.days / 4) * DAY_S
+def _expiry_warning_period_s(record: UserCertificate) -> float:
+    return min(EXPIRY_WARNING_DAYS, record.days / 4) * SECONDS_PER_DAY
 
 
 def server_key_hashes(view: ClusterView) -> tuple[str, ...]:
@@ -216,7 +218,7 @@ def server_key_hashes(view: ClusterView) -> tuple[str, ...]:
     return (*sorted(known.record.public_key for known in view.nodes.values()), *shared)
 
 
-def endpoints(view: ClusterView) -> tuple[str, ...]:
+def api_endpoint_urls(view: ClusterView) -> tuple[str, ...]:
     """Return the URLs at which clients can reach the API.
 
     The cluster's virtual IP comes first, because it is always on a working node.

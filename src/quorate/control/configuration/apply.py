@@ -11,25 +11,25 @@ from typing import Final
 
 from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
-from quorate.control.configuration.commands import FileCommands, FileInput
-from quorate.control.configuration.deletions import delete_unlisted
+from quorate.control.configuration.commands import ApplyCommandRunner, ApplyInput
+from quorate.control.configuration.deletions import prune_unlisted_objects
 from quorate.control.configuration.export import desired_state
 from quorate.control.configuration.groups import (
-    change_alert_receivers,
-    change_checks,
-    change_fence_devices,
-    change_group_dependencies,
-    change_group_sets,
-    change_group_states,
-    change_groups,
+    apply_alert_receivers,
+    apply_checks,
+    apply_fence_devices,
+    apply_group_dependencies,
+    apply_group_sets,
+    apply_group_states,
+    apply_groups,
 )
-from quorate.control.configuration.resources import change_resources
+from quorate.control.configuration.resources import apply_resources
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.combine import TransactionBuilder
-from quorate.control.execution.names import ambiguous_name, name_taken
+from quorate.control.execution.names import ambiguous_name_error, name_in_use_error
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.specs import cached_plain_spec, cached_spec, object_change, spec_class_of
+from quorate.control.execution.specs import cached_spec, cached_spec_dict, diff_object, spec_class_of
 from quorate.control.groups.resource_definition import validate_with_type
 from quorate.control.nodes import properties as node_properties
 from quorate.core.view.cluster_view import ClusterView
@@ -42,11 +42,11 @@ from quorate.model.resources.names import full_name
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
-MAX_AUDIT_OBJECTS: Final = 50
+MAX_OBJECTS_IN_AUDIT_DETAIL: Final = 50
 
 
 def apply_configuration(
-    view: ClusterView, given: FileInput, change_context: ChangeContext
+    view: ClusterView, given: ApplyInput, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Build the transaction that makes the cluster match the file.
 
@@ -67,7 +67,7 @@ def apply_configuration(
         kind="configuration",
         object_id=spec.id,
         object_name=given.wanted.managed_by or spec.name,
-        detail=", ".join(f"{one.action} {one.kind} {one.name}" for one in found[:MAX_AUDIT_OBJECTS]),
+        detail=", ".join(f"{one.action} {one.kind} {one.name}" for one in found[:MAX_OBJECTS_IN_AUDIT_DETAIL]),
         objects=tuple(one.name for one in found),
     )
 
@@ -83,16 +83,18 @@ def compare_configuration(
     view: ClusterView, wanted: Configuration, change_context: ChangeContext
 ) -> tuple[tuple[ObjectChange, ...], tuple[Problem, ...]]:
     """Dry-run a configuration file: return the changes it would make, and the problems that would prevent them."""
-    commands = _run_commands(view, FileInput(wanted), replace(change_context, preview=True))
+    commands = _run_commands(view, ApplyInput(wanted), replace(change_context, preview=True))
     found = {one.key: one for one in _changed_objects(view, commands.combined)}
     for key in commands.undeletable:
-        removed = object_change(view, key, cached_plain_spec(view, key), None)
+        removed = diff_object(view, key, cached_spec_dict(view, key), None)
         if removed is not None:
-            found[key] = _short(removed, {})
+            found[key] = _shorten_diff(removed, {})
     return tuple(found.values()), tuple(dict.fromkeys(commands.problems))
 
 
-def type_violations(view: ClusterView, wanted: Configuration, types: TypeCatalogue) -> dict[str, Sequence[Problem]]:
+def validate_resource_properties(
+    view: ClusterView, wanted: Configuration, types: TypeCatalogue
+) -> dict[str, Sequence[Problem]]:
     """Have the resource types validate the properties of new and changed resources.
 
     Return the problems by `GROUP/NAME`. This can take seconds, so run it in a thread.
@@ -109,25 +111,25 @@ def type_violations(view: ClusterView, wanted: Configuration, types: TypeCatalog
     return found
 
 
-def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeContext) -> FileCommands:
+def _run_commands(view: ClusterView, given: ApplyInput, change_context: ChangeContext) -> ApplyCommandRunner:
     """Run the file's commands: create, then change, then delete, so that dependencies always exist."""
-    commands = FileCommands(view, given, change_context)
-    _check_names(commands)
+    commands = ApplyCommandRunner(view, given, change_context)
+    _check_duplicate_names(commands)
     _change_settings(commands)
-    change_checks(commands)
-    change_groups(commands)
-    change_resources(commands)
-    change_group_sets(commands)
-    change_group_dependencies(commands)
-    change_fence_devices(commands)
-    change_alert_receivers(commands)
-    delete_unlisted(commands)
-    change_group_states(commands)
-    _check_secrets(commands)
+    apply_checks(commands)
+    apply_groups(commands)
+    apply_resources(commands)
+    apply_group_sets(commands)
+    apply_group_dependencies(commands)
+    apply_fence_devices(commands)
+    apply_alert_receivers(commands)
+    prune_unlisted_objects(commands)
+    apply_group_states(commands)
+    _check_unlisted_secrets(commands)
     return commands
 
 
-def _check_names(commands: FileCommands) -> None:
+def _check_duplicate_names(commands: ApplyCommandRunner) -> None:
     wanted = commands.given.wanted
     sections: list[tuple[str, str, Iterable[str]]] = [
         ("group", "groups", wanted.groups),
@@ -141,11 +143,11 @@ def _check_names(commands: FileCommands) -> None:
         seen = set[str]()
         for name in names:
             if name.casefold() in seen:
-                commands.problems.append(name_taken(kind, name, f"{section}.{name}"))
+                commands.problems.append(name_in_use_error(kind, name, f"{section}.{name}"))
             seen.add(name.casefold())
 
 
-def _check_secrets(commands: FileCommands) -> None:
+def _check_unlisted_secrets(commands: ApplyCommandRunner) -> None:
     wanted = commands.given.wanted
     for holder, secrets in commands.given.secrets.items():
         named = {
@@ -155,7 +157,7 @@ def _check_secrets(commands: FileCommands) -> None:
             if holder in {name, full_name(group, name)}
         }
         if len(named) > 1:
-            commands.problems.append(ambiguous_name(holder, named, ""))
+            commands.problems.append(ambiguous_name_error(holder, named, ""))
         others = (wanted.fence_devices.get(holder), wanted.alert_receivers.get(holder))
         known = {*chain(*named.values()), *(name for one in others if one is not None for name in one.secrets)}
         commands.problems += [
@@ -163,7 +165,7 @@ def _check_secrets(commands: FileCommands) -> None:
         ]
 
 
-def _change_settings(commands: FileCommands) -> None:
+def _change_settings(commands: ApplyCommandRunner) -> None:
     wanted = commands.given.wanted
     if wanted.cluster:
         commands.run("cluster", cluster.change_cluster, PropertyChange(properties=wanted.cluster))
@@ -177,10 +179,10 @@ def _change_settings(commands: FileCommands) -> None:
 def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[ObjectChange, ...]:
     found = list[ObjectChange]()
     for key in combined.writes:
-        before, after = cached_plain_spec(view, key), cached_plain_spec(combined.view, key)
-        change = object_change(combined.view, key, before, after) if spec_class_of(key) is not None else None
+        before, after = cached_spec_dict(view, key), cached_spec_dict(combined.view, key)
+        change = diff_object(combined.view, key, before, after) if spec_class_of(key) is not None else None
         if change is not None:
-            found.append(_short(change, after or {}))
+            found.append(_shorten_diff(change, after or {}))
     for key in combined.writes:
         group = combined.view.groups.get(key.removeprefix(keys.INTENT_GROUP))
         old, new = (desired_state(one, key.removeprefix(keys.INTENT_GROUP)) for one in (view, combined.view))
@@ -190,7 +192,7 @@ def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[O
     return tuple(found)
 
 
-def _short(change: ObjectChange, after: Plain) -> ObjectChange:
+def _shorten_diff(change: ObjectChange, after: Plain) -> ObjectChange:
     if change.action == "changed":
         return change
     shown = after.keys() - {"id", "name", "since_s"}

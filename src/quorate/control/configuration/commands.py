@@ -14,9 +14,9 @@ from uuid import UUID, uuid5
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.combine import TransactionBuilder
-from quorate.control.execution.secret_values import add_missing_secret_names
+from quorate.control.execution.secret_values import add_secret_placeholders
 from quorate.control.execution.specs import cached_spec
-from quorate.control.groups.already_running import RunningOn
+from quorate.control.groups.already_running import RunningProbeResult
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.checks import CheckSpec
@@ -29,14 +29,14 @@ from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSp
 from quorate.model.security.secret import Secret
 from quorate.schema.configuration import Configuration, Settings
 
-Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | CheckSpec
-MANAGED_BY: Final = "managed_by"
+ManagedSpec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | CheckSpec
+MANAGED_BY_LABEL: Final = "managed_by"
 """The name of the label that says which configuration file manages an object."""
-IGNORE_AGENT: Final = "--ignore-agent"
+IGNORE_AGENT_OPTION: Final = "--ignore-agent"
 """The only command-line option for overriding a refusal that `quorate apply` supports."""
 
 
-class FileInput(LocalValue):
+class ApplyInput(LocalValue):
     """The input of `quorate apply`: the parsed configuration file, its secrets, and preflight results."""
 
     wanted: Configuration
@@ -48,14 +48,14 @@ class FileInput(LocalValue):
     """The problems that resource types found in the file's properties, by `GROUP/NAME`."""
     absent_agents: frozenset[str] = frozenset()
     """The fence agents that this node does not have."""
-    running_on: Mapping[str, RunningOn] = {}
+    running_on: Mapping[str, RunningProbeResult] = {}
     """The nodes on which new resources are already running, by `GROUP/NAME`."""
 
 
-class FileCommands:
+class ApplyCommandRunner:
     """Runs the commands for a configuration file, and collects their writes, problems and warnings."""
 
-    def __init__(self, view: ClusterView, given: FileInput, change_context: ChangeContext) -> None:
+    def __init__(self, view: ClusterView, given: ApplyInput, change_context: ChangeContext) -> None:
         self.combined = TransactionBuilder(view)
         self.given = given
         self.types = change_context.types
@@ -114,16 +114,19 @@ class FileCommands:
     def _is_consequence(self, problem: Problem) -> bool:
         return problem.code == "name_unknown" and any(quoted(name) in problem.what for name in self._failed)
 
-    def with_managed_by(self, path: str, kind: str, settings: Settings, current: Spec | None) -> Settings:
+    def with_managed_by(self, path: str, kind: str, settings: Settings, current: ManagedSpec | None) -> Settings:
         """Return the settings of an object with its `managed_by` label.
 
         If another file manages the object, add a problem but keep that label, so that further problems are found.
         """
-        label = str(settings.get(MANAGED_BY) or self.given.wanted.managed_by)
+        label = str(settings.get(MANAGED_BY_LABEL) or self.given.wanted.managed_by)
         if current is not None and current.managed_by not in {"", label}:
             label = current.managed_by
             self.problems.append(error("managed_by_other", where=path, kind=kind, name=current.name, mark=label))
-        return {**{n: v for n, v in settings.items() if n != MANAGED_BY}, **({MANAGED_BY: label} if label else {})}
+        return {
+            **{n: v for n, v in settings.items() if n != MANAGED_BY_LABEL},
+            **({MANAGED_BY_LABEL: label} if label else {}),
+        }
 
     def supplied_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:
         """Return the values that the user supplied for an object's `listed` secrets (the first line of each)."""
@@ -135,10 +138,10 @@ class FileCommands:
         known = cached_spec(self.view, key)
         missing = {name: Secret() for name in names if known is not None and name not in known.record.secrets}
         if missing:
-            self.run(path, lambda view, _: add_missing_secret_names(view, known, key, missing))
+            self.run(path, lambda view, _: add_secret_placeholders(view, known, key, missing))
 
 
-def with_resets(kind: PropertyClass, settings: Settings) -> Settings:
+def reset_omitted_settings(kind: PropertyClass, settings: Settings) -> Settings:
     """Return the settings with None for every missing property, which resets it to its default."""
     given = {found.name for name in settings if (found := find_common(kind.settable, name)) is not None}
     return {d.name: None for d in kind.settable if d.name not in given} | settings
@@ -150,7 +153,7 @@ def _with_file_path(path: str, problem: Problem) -> Problem:
         where = where.removeprefix("properties.")
     if where in {"group", "resource", "set", "name"}:
         where = ""
-    override = problem.override if problem.override == IGNORE_AGENT else None
+    override = problem.override if problem.override == IGNORE_AGENT_OPTION else None
     if problem.code in {"property_required", "one_property_required"}:
         problem = _for_file(problem, full_name(*path.removeprefix("groups.").partition(".resources.")[::2]))
     return replace(problem, where=f"{path}.{where}" if where else path, override=override)

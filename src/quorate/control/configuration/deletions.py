@@ -8,7 +8,7 @@ from functools import partial
 from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import checks
 from quorate.control.cluster import fence_devices as fencing
-from quorate.control.configuration.commands import FileCommands, Spec
+from quorate.control.configuration.commands import ApplyCommandRunner, ManagedSpec
 from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, resource
@@ -18,7 +18,7 @@ from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import ResourceSpec
 
 
-def delete_unlisted(commands: FileCommands) -> None:
+def prune_unlisted_objects(commands: ApplyCommandRunner) -> None:
     """Delete objects that carry the file's `managed_by` label but are no longer in it. No-op without a label."""
     wanted, view = commands.given.wanted, commands.view
     if not wanted.managed_by or not commands.given.is_complete:
@@ -26,18 +26,22 @@ def delete_unlisted(commands: FileCommands) -> None:
     members = _folded(full_name(group, name) for group, one in wanted.groups.items() for name in one.resources)
     listed_groups, listed_sets = _folded(wanted.groups), _folded(wanted.group_sets)
 
-    def is_unlisted(spec: Spec, listed: set[str]) -> bool:
+    def is_unlisted(spec: ManagedSpec, listed: set[str]) -> bool:
         name = view.full_name(spec) if isinstance(spec, ResourceSpec) else spec.name
         return spec.managed_by == wanted.managed_by and name.casefold() not in listed
 
     for group_set in [known.record for known in view.sets.values() if is_unlisted(known.record, listed_sets)]:
         _delete(
-            commands, f"group_sets.{group_set.name}", keys.SPEC_SET + group_set.id, group_sets.delete_set, group_set.id
+            commands,
+            f"group_sets.{group_set.name}",
+            keys.SPEC_SET + group_set.id,
+            group_sets.delete_group_set,
+            group_set.id,
         )
     left = [known.record for known in view.stored_groups.values() if is_unlisted(known.record, listed_groups)]
     unlisted = [known.record for known in view.stored_resources.values() if is_unlisted(known.record, members)]
     left_ids = {group.id for group in left}
-    for spec in _dependents_first(unlisted):
+    for spec in _sort_dependents_first(unlisted):
         if spec.group not in left_ids:
             path = f"groups.{view.groups[spec.group].record.name}.resources.{spec.name}"
             _delete(commands, path, keys.SPEC_RESOURCE + spec.id, resource.delete_resource, spec.id)
@@ -64,7 +68,7 @@ def _folded(names: Iterable[str]) -> set[str]:
 
 
 def _delete(
-    commands: FileCommands,
+    commands: ApplyCommandRunner,
     path: str,
     key: str,
     command: Callable[..., Transaction[ChangeResult]],
@@ -74,7 +78,7 @@ def _delete(
         commands.undeletable.append(key)
 
 
-def _dependents_first(found: list[ResourceSpec]) -> list[ResourceSpec]:
+def _sort_dependents_first(found: list[ResourceSpec]) -> list[ResourceSpec]:
     ordered, left = list[ResourceSpec](), {spec.id: spec for spec in found}
     while left:
         needed = {own for spec in left.values() for own in providers(spec.depends_on)}

@@ -9,11 +9,11 @@ from collections.abc import Iterable, Mapping
 from typing import Protocol, TypeVar
 
 from quorate.control.cluster import alert_receivers
-from quorate.control.cluster.checks import settings_of
+from quorate.control.cluster.checks import check_settings_dict
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.secret_values import SecretHolder, set_secret_command
-from quorate.control.groups.group_sets import provider_name
+from quorate.control.execution.secret_values import SecretHolder, command_to_set_secret
+from quorate.control.groups.group_sets import group_or_set_name
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
@@ -57,7 +57,7 @@ N = TypeVar("N", bound=_Named)
 E = TypeVar("E", GroupEntry, ResourceEntry, GroupSetEntry)
 
 
-def current_configuration(
+def export_configuration(
     view: ClusterView, types: TypeCatalogue, label: str | None = None, *, states: bool = False
 ) -> Configuration:
     """Return the configuration of the cluster.
@@ -73,22 +73,22 @@ def current_configuration(
         if label is None or spec.managed_by == label
     }
     sets = {
-        spec.name: set_entry(view, spec)
+        spec.name: export_group_set(view, spec)
         for spec in _sorted(view.sets.values())
         if label is None or spec.managed_by == label
     }
     devices = {
-        spec.name: fence_entry(view, spec)
+        spec.name: export_fence_device(view, spec)
         for spec in _sorted(view.fence_devices.values())
         if label is None or spec.managed_by == label
     }
     receivers = {
-        spec.name: receiver_entry(spec)
+        spec.name: export_alert_receiver(spec)
         for spec in _sorted(view.alert_receivers.values())
         if label is None or spec.managed_by == label
     }
     checks = {
-        spec.name: CheckSettings(**settings_of(spec))
+        spec.name: CheckSettings(**check_settings_dict(spec))
         for spec in _sorted(view.checks.values())
         if label is None or spec.managed_by == label
     }
@@ -115,14 +115,14 @@ def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
     )
 
 
-def secret_commands(view: ClusterView, configuration: Configuration) -> list[str]:
+def commands_to_set_secrets(view: ClusterView, configuration: Configuration) -> list[str]:
     """Return, for each secret that the configuration lists, the CLI command that sets its value."""
     resources = {full_name(group, name) for group, one in configuration.groups.items() for name in one.resources}
     holders = [spec for spec in _sorted(view.stored_resources.values()) if view.full_name(spec) in resources]
     devices = [spec for spec in _sorted(view.fence_devices.values()) if spec.name in configuration.fence_devices]
     receivers = [one for one in _sorted(view.alert_receivers.values()) if one.name in configuration.alert_receivers]
     all_holders: list[SecretHolder] = [*holders, *devices, *receivers]
-    return [set_secret_command(view, one, name) for one in all_holders for name in sorted(one.secrets)]
+    return [command_to_set_secret(view, one, name) for one in all_holders for name in sorted(one.secrets)]
 
 
 def desired_state(view: ClusterView, group: str) -> DesiredState:
@@ -130,7 +130,7 @@ def desired_state(view: ClusterView, group: str) -> DesiredState:
     return "online" if view.intent(group).persistent_state else "offline"
 
 
-def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:
+def export_group(view: ClusterView, spec: GroupSpec) -> GroupEntry:
     """Return a group's entry for a configuration file, without its resources."""
     settings = non_default_settings(spec, GROUP_PROPERTIES)
     if spec.preferred_owners:
@@ -138,7 +138,7 @@ def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:
     return GroupEntry(settings=settings, depends_on=_waits_for(view, spec))
 
 
-def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> ResourceEntry:
+def export_resource(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> ResourceEntry:
     """Return a resource's entry for a configuration file. Its type's defaults are omitted if the type is known."""
     manifest = types.find(spec.type)
     names = {own: known.name for own, known in view.resources_of.get(spec.group, {}).items()}
@@ -157,7 +157,7 @@ def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) 
     )
 
 
-def set_entry(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
+def export_group_set(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
     """Return a group set's entry for a configuration file."""
     groups = tuple(view.groups[own].record.name for own in spec.groups if own in view.groups)
     return GroupSetEntry(
@@ -165,7 +165,7 @@ def set_entry(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
     )
 
 
-def fence_entry(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
+def export_fence_device(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
     """Return a fence device's entry for a configuration file."""
     return FenceDeviceEntry(
         agent=spec.agent,
@@ -181,9 +181,9 @@ def fence_entry(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
     )
 
 
-def receiver_entry(spec: AlertReceiver) -> AlertReceiverEntry:
+def export_alert_receiver(spec: AlertReceiver) -> AlertReceiverEntry:
     """Return an alert receiver's entry for a configuration file."""
-    settings = {name: getattr(spec, name) for name in alert_receivers.SETTINGS}
+    settings = {name: getattr(spec, name) for name in alert_receivers.RECEIVER_SETTING_NAMES}
     return AlertReceiverEntry(secrets=tuple(sorted(spec.secrets)), **settings)
 
 
@@ -200,13 +200,13 @@ def non_default_settings(
 def _group_with_resources(view: ClusterView, types: TypeCatalogue, spec: GroupSpec, label: str | None) -> GroupEntry:
     members = sorted(view.resources_of.get(spec.id, {}).values(), key=lambda one: one.name.casefold())
     resources = {
-        one.name: resource_entry(view, types, one) for one in members if label is None or one.managed_by == label
+        one.name: export_resource(view, types, one) for one in members if label is None or one.managed_by == label
     }
-    return replace(group_entry(view, spec), resources=resources)
+    return replace(export_group(view, spec), resources=resources)
 
 
 def _waits_for(view: ClusterView, spec: GroupSpec | GroupSetSpec) -> str:
-    return format_dependency(spec.depends_on, lambda own: provider_name(view, own))
+    return format_dependency(spec.depends_on, lambda own: group_or_set_name(view, own))
 
 
 def _with_common_label(made: Configuration, label: str = "") -> Configuration:

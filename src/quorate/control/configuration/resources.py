@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from quorate.control.configuration.commands import FileCommands, with_resets
-from quorate.control.configuration.export import resource_entry
-from quorate.control.execution.node_values import with_known_nodes, with_node_names
+from quorate.control.configuration.commands import ApplyCommandRunner, reset_omitted_settings
+from quorate.control.configuration.export import export_resource
+from quorate.control.execution.node_values import with_canonical_node_names, with_node_names
 from quorate.control.groups import checkpoints, resource_definition
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -21,7 +21,7 @@ from quorate.schema.configuration import Configuration, ResourceEntry, Settings
 from quorate.schema.resources import NewCheckpoint, NewResource, ResourceChange
 
 
-class _Member(LocalValue):
+class _FileResource(LocalValue):
     group: str
     name: str
     entry: ResourceEntry
@@ -39,7 +39,7 @@ class _Member(LocalValue):
         return view.find_resource(group.id, self.name) if group is not None else None
 
 
-def change_resources(commands: FileCommands) -> None:
+def apply_resources(commands: ApplyCommandRunner) -> None:
     """Create or update the resources in the configuration file. All are created before dependencies are set."""
     ready = [
         (member, settings)
@@ -49,13 +49,13 @@ def change_resources(commands: FileCommands) -> None:
     commands.run_avoiding_cycles(partial(_change, commands, member, settings[0]) for member, settings in ready)
 
 
-def _members(wanted: Configuration) -> Iterator[_Member]:
+def _members(wanted: Configuration) -> Iterator[_FileResource]:
     for group, entry in wanted.groups.items():
         for name, resource in entry.resources.items():
-            yield _Member(group, name, resource)
+            yield _FileResource(group, name, resource)
 
 
-def _ensure_exists(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
+def _ensure_exists(commands: ApplyCommandRunner, member: _FileResource) -> tuple[Settings] | None:
     """Create the resource if its group lacks it. Return its settings, or None if there was a problem."""
     view, entry, path = commands.view, member.entry, member.path
     spec = member.find(view)
@@ -86,22 +86,24 @@ def _ensure_exists(commands: FileCommands, member: _Member) -> tuple[Settings] |
     return None
 
 
-def _change(commands: FileCommands, member: _Member, settings: Settings) -> None:
+def _change(commands: ApplyCommandRunner, member: _FileResource, settings: Settings) -> None:
     view, entry, path = commands.view, member.entry, member.path
     spec = member.find(view)
     assert spec is not None, "it was created or found before"
     secrets = _secrets(commands, member)
     wanted = replace(entry, type=spec.type, settings=settings, secrets=tuple(sorted(entry.secrets)))
-    if not secrets and resource_entry(view, commands.types, spec) == wanted:
+    if not secrets and export_resource(view, commands.types, spec) == wanted:
         return
     # Add the placeholders first, because the change is refused if a required secret is not even listed.
     commands.add_secret_placeholders(path, keys.SPEC_RESOURCE + spec.id, [n for n in entry.secrets if n not in secrets])
     unlisted = spec.secrets.keys() - set(entry.secrets)
-    removed = with_node_names(view, spec.properties).keys() - with_known_nodes(view, entry.properties, []).keys()
+    removed = (
+        with_node_names(view, spec.properties).keys() - with_canonical_node_names(view, entry.properties, []).keys()
+    )
     request = ResourceChange(
         properties=dict.fromkeys((*sorted(removed), *unlisted)) | entry.properties | secrets,
         secrets=entry.secrets,
-        common=with_resets(RESOURCE, settings),
+        common=reset_omitted_settings(RESOURCE, settings),
         depends_on=entry.depends_on,
         possible_owners=entry.possible_owners,
         starts_after=entry.starts_after,
@@ -111,7 +113,7 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
     _change_checkpoints(commands, member, spec)
 
 
-def _secrets(commands: FileCommands, member: _Member) -> Settings:
+def _secrets(commands: ApplyCommandRunner, member: _FileResource) -> Settings:
     """Return the supplied values of the resource's secrets. A list-valued secret has one entry per line."""
     manifest = commands.types.find(member.entry.type)
     found: Settings = {}
@@ -123,7 +125,7 @@ def _secrets(commands: FileCommands, member: _Member) -> Settings:
     return found
 
 
-def _change_checkpoints(commands: FileCommands, member: _Member, spec: ResourceSpec) -> None:
+def _change_checkpoints(commands: ApplyCommandRunner, member: _FileResource, spec: ResourceSpec) -> None:
     entry = member.entry
     wanted = dict.fromkeys(entry.checkpoints, False) | dict.fromkeys(entry.secret_checkpoints, True)
     current = {point.path: point.secret for point in spec.checkpoints}

@@ -11,17 +11,17 @@ from quorate.model import keys
 from quorate.model.resources.clones import stored_id
 from quorate.schema.events import StoreChange
 
-CHANGES_KEPT: Final = 200
+CHANGE_HISTORY_SIZE: Final = 200
 _IGNORED_PREFIXES: Final = (keys.AUDIT, keys.PAST, keys.NAME, keys.SESSION, keys.SIGN_IN_LINK, keys.PLANNED_MOVES)
 """Prefixes of store keys whose changes are not reported, because no cluster-wide API view shows them."""
 
 
-class ChangedGroups:
+class GroupChangeTracker:
     """Tracks which groups the recent changes in the store affected."""
 
     def __init__(self) -> None:
         self._last = StoreChange(generation=0, revision=0, others=True)
-        self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=CHANGES_KEPT)
+        self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=CHANGE_HISTORY_SIZE)
 
     def record(self, number: int, view: ClusterView, changed: Iterable[str] | None) -> None:
         """Record the groups affected by store update `number`. `changed` lists its keys, or is None if unknown."""
@@ -43,7 +43,7 @@ class ChangedGroups:
     def since(self, number: int) -> StoreChange:
         """Return one merged summary of all store updates after update `number`."""
         found = [change for at, change in self._kept if at > number]
-        is_complete = len(self._kept) < CHANGES_KEPT or self._kept[0][0] <= number + 1
+        is_complete = len(self._kept) < CHANGE_HISTORY_SIZE or self._kept[0][0] <= number + 1
         return StoreChange(
             generation=self._last.generation,
             revision=self._last.revision,

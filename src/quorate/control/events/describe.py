@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from quorate.control.events.describe_configuration import SpecEvents
-from quorate.control.events.describe_networks import NetworkEvents, affects_networks
+from quorate.control.events.describe_configuration import SpecEventDetector
+from quorate.control.events.describe_networks import NetworkEventDetector, affects_networks
 from quorate.control.events.event import ClusterEvent, EventData
-from quorate.control.execution.group_state import last_report
+from quorate.control.execution.group_state import last_group_status
 from quorate.core.incidents.planned_moves import moves_sentence
 from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.view.cluster_view import ClusterView
@@ -34,8 +34,8 @@ class EventDetector:
         self._assignments: dict[str, Assignment] = {}
         self._states: dict[str, ResourceStatus] = {}
         self._names: dict[str, str] = {}
-        self._networks = NetworkEvents()
-        self._specifications = SpecEvents()
+        self._networks = NetworkEventDetector()
+        self._specifications = SpecEventDetector()
         self._up: frozenset[int] = frozenset()
         self._suspended: frozenset[int] = frozenset()
         self._nodes: dict[int, str] = {}
@@ -241,7 +241,7 @@ class EventDetector:
 
     def _describe_states(self, view: ClusterView, group: str) -> Iterator[ClusterEvent]:
         known = view.assignments.get(group)
-        status = last_report(view, group)
+        status = last_group_status(view, group)
         for resource in view.resources_of.get(group, {}).values():
             now = status.resources.get(resource.id) if status is not None else None
             state = now or ResourceStatus(state="offline")

@@ -1,6 +1,6 @@
 """Derive events from changes of specs, such as a created object or a changed property (PP-12).
 
-`SpecEvents` remembers the last version of every spec. When a spec's key changes, it compares the fields of
+`SpecEventDetector` remembers the last version of every spec. When a spec's key changes, it compares the fields of
 both versions.
 """
 
@@ -27,7 +27,7 @@ _KINDS_WITH_EVENTS: Final = {"resource", "set", "fence_device", "alert_receiver"
 """The kinds of objects whose creation and deletion this module reports. Other modules report the rest."""
 
 
-class SpecEvents:
+class SpecEventDetector:
     """Derives events from changes of specs, by comparing each with its last known version."""
 
     def __init__(self) -> None:
@@ -35,7 +35,7 @@ class SpecEvents:
 
     def describe(self, view: ClusterView, changed: Iterable[str] | None) -> Iterator[ClusterEvent]:
         """Yield events for the specs changed since the last call. `changed` lists their store keys; None means all."""
-        wanted = set(self._known) | set(_all(view)) if changed is None else set(changed)
+        wanted = set(self._known) | set(_all_spec_keys(view)) if changed is None else set(changed)
         for key in sorted(wanted):
             found = spec_class_of(key)
             if found is not None and found[0] != "network":  # networks have events of their own
@@ -80,7 +80,7 @@ def _name(record: Value) -> str:
     return getattr(record, "name", "")
 
 
-def _all(view: ClusterView) -> Iterator[str]:
+def _all_spec_keys(view: ClusterView) -> Iterator[str]:
     yield from (keys.SPEC_CLUSTER, keys.SPEC_QUORUM, keys.SPEC_FAULT_DOMAINS)
     yield from (f"{keys.SPEC_NODE}{node}" for node in view.nodes)
     yield from (keys.SPEC_GROUP + group for group in view.stored_groups)

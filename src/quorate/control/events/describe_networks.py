@@ -1,6 +1,6 @@
 """Derive events from changes of networks and interfaces, such as a network that was discovered or is down.
 
-`NetworkEvents` remembers the last state of every network, and compares it with the current one.
+`NetworkEventDetector` remembers the last state of every network, and compares it with the current one.
 """
 
 from __future__ import annotations
@@ -15,15 +15,17 @@ from quorate.core.view.reasons import node_title
 from quorate.model import keys
 from quorate.model.cluster.topology import InterfaceState, NetworkSpec, NetworkState
 
-NETWORK_KEYS = (keys.SPEC_NETWORK, keys.SPEC_NODE, keys.MEMBER)
+NETWORK_KEY_PREFIXES = (keys.SPEC_NETWORK, keys.SPEC_NODE, keys.MEMBER)
 
 
 def affects_networks(key: str) -> bool:
     """Return True if a change of this store key can change the state of a network."""
-    return key.startswith(NETWORK_KEYS) or (key.startswith(keys.STATUS) and key.endswith(("/adapters", "/paths")))
+    return key.startswith(NETWORK_KEY_PREFIXES) or (
+        key.startswith(keys.STATUS) and key.endswith(("/adapters", "/paths"))
+    )
 
 
-class NetworkEvents:
+class NetworkEventDetector:
     """Derives events from changes of networks, by comparing each with its last known state."""
 
     def __init__(self) -> None:

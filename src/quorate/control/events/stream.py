@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from itertools import islice
 from typing import Final, Protocol
 
-from quorate.control.events.changed_groups import ChangedGroups
+from quorate.control.events.changed_groups import GroupChangeTracker
 from quorate.control.events.describe import EventDetector
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.context import Context
@@ -22,7 +22,7 @@ from quorate.control.execution.lookup import parse_uint
 from quorate.core.view.cluster_view import ClusterView
 from quorate.schema.events import Event
 
-EVENTS_KEPT: Final = 2_000
+EVENT_BUFFER_SIZE: Final = 2_000
 
 
 def _to_event(event_id: str, at: str, event: ClusterEvent) -> Event:
@@ -40,16 +40,16 @@ def _to_event(event_id: str, at: str, event: ClusterEvent) -> Event:
 class EventBus:
     """Delivers the events of one node to its subscribers. Use it from a single event loop."""
 
-    def __init__(self, run: str, *, kept: int = EVENTS_KEPT) -> None:
-        """Create an empty event stream. `run` is unique for each start of the daemon, and prefixes all event ids."""
-        self._run = run
-        self._recent_events: deque[Event] = deque(maxlen=kept)
+    def __init__(self, run_id: str, *, buffer_size: int = EVENT_BUFFER_SIZE) -> None:
+        """Create an empty event stream. `run_id` is unique for each start of the daemon, and prefixes all event ids."""
+        self._run = run_id
+        self._recent_events: deque[Event] = deque(maxlen=buffer_size)
         self._last = 0
         self._descriptions = EventDetector()
         self._next_change = asyncio.Event()
         self.changes = 0
         """A counter of cache changes and published events."""
-        self.changed_groups = ChangedGroups()
+        self.changed_groups = GroupChangeTracker()
         self.closed = False
 
     @property

@@ -45,12 +45,14 @@ class Caller(LocalValue):
     """The id of the password, certificate or node that grants access. Empty for local root and anonymous callers."""
 
 
-UNKNOWN_CALLER = Caller("", Role.NOBODY)
-CONSOLE = Caller("", Role.NOBODY, is_console=True)
+ANONYMOUS_CALLER = Caller("", Role.NOBODY)
+CONSOLE_CALLER = Caller("", Role.NOBODY, is_console=True)
 """The identity of the web console process. It has no role, but can sign users in and relay their requests."""
 
 
-def caller_with_key(key: str, nodes: Iterable[NodeSpec], users: Mapping[str, UserCertificate], now_s: float) -> Caller:
+def caller_for_public_key(
+    key: str, nodes: Iterable[NodeSpec], users: Mapping[str, UserCertificate], now_s: float
+) -> Caller:
     """Return the node or user that has this public key.
 
     Access depends only on the cluster's records, not on the certificate's signature. So an evicted node, a witness host

@@ -13,7 +13,7 @@ from typing import cast
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.context import Context
 from quorate.control.execution.credentials import valid_credentials
-from quorate.control.execution.executor import read_store, wait_for_cache, with_damaged_revisions
+from quorate.control.execution.executor import guards_for_corrupt_records, read_store, wait_for_cache
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
 from quorate.model.problems import Refused, error
@@ -24,20 +24,20 @@ from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.ports.store import Store
 
 
-def context_for(caller: Caller, context: Context) -> Context:
+def restrict_context(caller: Caller, context: Context) -> Context:
     """Return a proxy of the node's `Context` that enforces the caller's permissions during one request.
 
     Writes fail once the caller's access is revoked. Non-administrators can look up only resource types that are
     installed or in use.
     """
-    return cast("Context", _LimitedContext(context, caller))
+    return cast("Context", _RestrictedContext(context, caller))
 
 
-class _LimitedContext:
+class _RestrictedContext:
     def __init__(self, context: Context, caller: Caller) -> None:
         self._context = context
         if caller.role < Role.ADMINISTRATOR:
-            self.types: TypeCatalogue = _KnownTypes(context)
+            self.types: TypeCatalogue = _RestrictedTypeCatalog(context)
         if caller.credential:
             self.store: Store = _CallerStore(context, caller)
 
@@ -45,7 +45,7 @@ class _LimitedContext:
         return getattr(self._context, name)
 
 
-class _KnownTypes:
+class _RestrictedTypeCatalog:
     """A type catalog with only the types that root has installed, or that a resource already uses.
 
     Looking up the type `module:Class` imports the module as root. Only an administrator may trigger that (decision
@@ -140,4 +140,4 @@ class _CallerStore:
             found = valid_credentials(context.view, context.wall_time_s()).get(credential)
         if found is None:
             raise Refused([error("access_ended", caller=self._caller.name)])
-        return with_damaged_revisions(context.view, (found,))
+        return guards_for_corrupt_records(context.view, (found,))

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Generic, TypeVar
 
-from quorate.control.execution.resource_types import NO_TYPES, TypeCatalogue
+from quorate.control.execution.resource_types import EMPTY_TYPE_CATALOG, TypeCatalogue
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
 from quorate.model.cluster.enrolment import AuditRecord
@@ -36,7 +36,7 @@ class ChangeContext(LocalValue):
     """A new ULID for the audit record of the change."""
     preview: bool = False
     """True if the caller only wants to see the effects of the change. A preview changes nothing."""
-    types: TypeCatalogue = NO_TYPES
+    types: TypeCatalogue = EMPTY_TYPE_CATALOG
     """The resource types of the node that makes the change."""
     secret_keys: SecretKeys | None = None
     """The keys that encrypt the secrets which the change sets. None if the change sets no secrets."""
@@ -84,7 +84,7 @@ def no_change(result: A) -> Transaction[A]:
     return Transaction((), (), result)
 
 
-def audited(
+def with_audit(
     change: Transaction[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
 ) -> Transaction[ChangeResult]:
     """Return the transaction with an audit record added. The object's id and name come from its result."""

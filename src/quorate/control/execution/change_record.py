@@ -1,6 +1,6 @@
 """Record the old and new values of every changed spec, in the same transaction (decision 0072).
 
-The id of a change is the id of its audit record. `with_previous_values` compares every spec that a transaction writes
+The id of a change is the id of its audit record. `with_undo_record` compares every spec that a transaction writes
 with the cache, and stores the differences in one record beside the audit record. It also guards every changed key that
 the command did not guard itself. So the recorded old value is exactly the one that was replaced.
 """
@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Final, TypeVar
 
 from quorate.control.execution.change import Transaction, put
-from quorate.control.execution.specs import cached_spec, object_change, spec_class_of, to_plain
+from quorate.control.execution.specs import cached_spec, diff_object, spec_class_of, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import created_domains
 from quorate.model import keys
@@ -24,7 +24,7 @@ from quorate.model.records import Absent, Guard, Put, Write, guard
 from quorate.model.resources.properties import with_unit
 
 A = TypeVar("A", bound=Value)
-DETAIL_LENGTH: Final = 300
+MAX_AUDIT_DETAIL_LENGTH: Final = 300
 
 
 def audit_id(change: Transaction[A]) -> str:
@@ -33,7 +33,7 @@ def audit_id(change: Transaction[A]) -> str:
     return next(found, "").removeprefix(keys.AUDIT)
 
 
-def with_previous_values(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
+def with_undo_record(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     """Return the transaction with a history record added: the old and new values of the specs that it changes."""
     own = audit_id(change)
     if not own:
@@ -45,12 +45,12 @@ def with_previous_values(view: ClusterView, change: Transaction[A]) -> Transacti
         if found is None:
             continue
         known = cached_spec(view, write.key)
-        before = to_plain(known.record) if known is not None else None
+        before = spec_to_dict(known.record) if known is not None else None
         if write.key == keys.SPEC_QUORUM:  # without a record, the default settings apply
-            before = to_plain(view.quorum_spec)
+            before = spec_to_dict(view.quorum_spec)
         elif write.key == keys.SPEC_FAULT_DOMAINS:
-            before = to_plain(created_domains(view))
-        after = to_plain(decode(write.value, found[1], write.key)) if isinstance(write, Put) else None
+            before = spec_to_dict(created_domains(view))
+        after = spec_to_dict(decode(write.value, found[1], write.key)) if isinstance(write, Put) else None
         if before == after:
             continue
         edits.append(Edit(key=write.key, before=before, after=after))
@@ -58,19 +58,21 @@ def with_previous_values(view: ClusterView, change: Transaction[A]) -> Transacti
             guards.append(guard(write.key, known))
     if not edits:
         return change
-    writes = (_with_values(view, one, edits) if one.key == keys.AUDIT + own else one for one in change.writes)
+    writes = (
+        _with_new_values_in_detail(view, one, edits) if one.key == keys.AUDIT + own else one for one in change.writes
+    )
     kept = put(keys.PAST + own, pack(tuple(edits)))
     return replace(change, guards=(*change.guards, *guards), writes=(*writes, kept))
 
 
-def _with_values(view: ClusterView, write: Write, edits: Iterable[Edit]) -> Write:
+def _with_new_values_in_detail(view: ClusterView, write: Write, edits: Iterable[Edit]) -> Write:
     assert isinstance(write, Put), write
     record = decode(write.value, AuditRecord, write.key)
     if record.detail or record.verb not in {"set", "change", "set-dependency"}:
         return write
-    objects = filter(None, (object_change(view, edit.key, edit.before, edit.after) for edit in edits))
+    objects = filter(None, (diff_object(view, edit.key, edit.before, edit.after) for edit in edits))
     detail = ", ".join(_new_value(one.kind, field) for one in objects for field in one.fields)
-    return put(write.key, replace(record, detail=textwrap.shorten(detail, DETAIL_LENGTH, placeholder=" …")))
+    return put(write.key, replace(record, detail=textwrap.shorten(detail, MAX_AUDIT_DETAIL_LENGTH, placeholder=" …")))
 
 
 def _new_value(kind: str, field: FieldChange) -> str:

@@ -14,7 +14,7 @@ from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.records import Guard, Put, Write
 from quorate.model.resources.workload import ResourceSpec
 
-STALE_CHECK = "health_check_names_old_value"
+STALE_HEALTH_CHECK_CODE = "health_check_names_old_value"
 
 
 class TransactionBuilder(MutableState):
@@ -46,7 +46,7 @@ class TransactionBuilder(MutableState):
         ]
         self.writes |= made
         known = self.view.resources.get(build.result.id)
-        if known is not None and any(one.code == STALE_CHECK for one in build.result.warnings):
+        if known is not None and any(one.code == STALE_HEALTH_CHECK_CODE for one in build.result.warnings):
             self.previous_resources.setdefault(known.record.id, known.record)
         values = ((key, write.value if isinstance(write, Put) else None) for key, write in made.items())
         if not self.owns_view:
@@ -61,6 +61,6 @@ class TransactionBuilder(MutableState):
             if (after := self.view.resources.get(before.id)) is not None
             for one in stale_check_warnings(self.view, before, after.record)
         }
-        warnings = (one for one in result.warnings if one.code != STALE_CHECK or one.what in stale)
+        warnings = (one for one in result.warnings if one.code != STALE_HEALTH_CHECK_CODE or one.what in stale)
         result = replace(result, warnings=tuple(warnings))
         return Transaction(tuple(self.guards.values()), tuple(self.writes.values()), result)

@@ -34,7 +34,7 @@ from quorate.telemetry import Measurements
 from quorate.wire.host_channel import ControlAnswer, Json
 
 
-class CacheChanges(Protocol):
+class CacheChangeNotifier(Protocol):
     """Lets callers wait for changes in the cache."""
 
     @property
@@ -53,7 +53,7 @@ class Context(ReadContext, Protocol):
         """Return the store. All keys are relative to the cluster's prefix."""
 
     @property
-    def changes(self) -> CacheChanges:
+    def changes(self) -> CacheChangeNotifier:
         """Return the notifier for changes in the cache."""
 
     @property
@@ -61,7 +61,7 @@ class Context(ReadContext, Protocol):
         """Return the timings of heartbeats and leases that the cluster uses now."""
 
     @property
-    def signer(self) -> Signer:
+    def signer(self) -> CertificateIssuer:
         """Return the object that signs certificates."""
 
     @property
@@ -155,7 +155,7 @@ class Context(ReadContext, Protocol):
         """Start a clean shutdown of this node, and return without waiting for it."""
 
 
-class Signer(Protocol):
+class CertificateIssuer(Protocol):
     """Signs certificates with the CA keys. Every voter has these keys (design §8)."""
 
     def fingerprint(self) -> bytes:

@@ -14,7 +14,7 @@ from quorate.model.resources.resource_type import ResourceClass
 from quorate.model.resources.workload import ResourceSpec
 
 
-def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
+def disk_conflict_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
     """Return a problem for each disk newly assigned to this resource that another resource or the quorum uses."""
     current, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
     for name, disk in _disks(types, spec).items():

@@ -12,11 +12,11 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Generic, TypeVar
 
 from quorate.control.execution.change import ChangeContext, Transaction
-from quorate.control.execution.change_record import with_previous_values
+from quorate.control.execution.change_record import with_undo_record
 from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.context import Context
 from quorate.control.execution.plaintext_secrets import with_plaintext_warnings
-from quorate.control.execution.resource_types import with_types_loaded
+from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
@@ -29,21 +29,21 @@ A = TypeVar("A", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[A]]
 CommandWithSnapshot = Callable[[ClusterView, StoreSnapshot, ChangeContext], Transaction[A]]
 
-MAX_ATTEMPTS: Final = 100
+MAX_COMMIT_ATTEMPTS: Final = 100
 """The number of conflicts after which `execute` gives up. Each means that another change won the race."""
 
-CATCH_UP_TIMEOUT_S: Final = 5.0
+CACHE_CATCH_UP_TIMEOUT_S: Final = 5.0
 """The timeout for the cache to catch up with a conflicting change."""
 
 COMMIT_TIMEOUT_S: Final = 5.0
 """The timeout for finding out whether a transaction was committed."""
 
-UNAVAILABLE_RETRY_S: Final = 2.0
+STORE_RETRY_PERIOD_S: Final = 2.0
 """How long a change is retried while the store is unavailable, before it is refused.
 
 This also happens in a healthy cluster: during a leader election, or while one of two voters restarts for new keys."""
 
-RETRY_DELAY_S: Final = 0.05
+STORE_RETRY_DELAY_S: Final = 0.05
 """The delay between retries. Nothing signals when the store is available again."""
 
 
@@ -72,7 +72,7 @@ class ChangeOutcomeUnknown(Exception):
         self.problems = refused.problems
 
 
-class PreviewOnly(Exception):
+class DryRunResult(Exception):
     """Raised instead of committing if the caller requested a preview.
 
     `changed_view` is a copy of the cache that shows the cluster as it would be after the change. `has_changes` is False
@@ -126,13 +126,13 @@ def new_change_context(
 async def execute(context: Context, command: Command[A], change_context: ChangeContext) -> A:
     """Run a command, commit its transaction, and return its result.
 
-    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises PreviewOnly if the `ChangeContext` requests a
+    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises DryRunResult if the `ChangeContext` requests a
     preview.
     """
-    return (await start_change(context, command, change_context)).result
+    return (await commit_command(context, command, change_context)).result
 
 
-async def start_change(context: Context, command: Command[A], change_context: ChangeContext) -> CommittedChange[A]:
+async def commit_command(context: Context, command: Command[A], change_context: ChangeContext) -> CommittedChange[A]:
     """Run and commit a command like `execute`, but return the store revision as well as the result."""
 
     def without_snapshot(view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext) -> Transaction[A]:
@@ -164,13 +164,13 @@ async def _execute(
             raise Refused(problems)
         return with_spec_order_guard(context.view, with_plaintext_warnings(context.view, change))
 
-    for _ in range(MAX_ATTEMPTS):
+    for _ in range(MAX_COMMIT_ATTEMPTS):
         if read_keys:
             snapshot = await read_store(context, read_keys)
             await wait_for_cache(context, snapshot.position.revision)
-        change = await with_types_loaded(change_context.types, decide)
+        change = await retry_with_types_loaded(change_context.types, decide)
         if change_context.preview:
-            raise PreviewOnly(change.result, changed_view(context.view, change), has_changes=bool(change.writes))
+            raise DryRunResult(change.result, changed_view(context.view, change), has_changes=bool(change.writes))
         if not change.writes:
             revision = context.view.position.revision
             if not is_current:
@@ -181,8 +181,8 @@ async def _execute(
                     await wait_for_cache(context, newest)
                     continue
             return CommittedChange(change.result, revision)
-        change = with_previous_values(context.view, change)
-        change = replace(change, guards=with_damaged_revisions(context.view, change.guards))
+        change = with_undo_record(context.view, change)
+        change = replace(change, guards=guards_for_corrupt_records(context.view, change.guards))
         committed = await _commit(context, change)
         existed = _was_already_written(committed, change)
         if committed.succeeded or existed:
@@ -193,7 +193,7 @@ async def _execute(
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
 
-def with_damaged_revisions(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
+def guards_for_corrupt_records(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
     """Return the guards, with those on corrupt records replaced by a check of the record's actual revision.
 
     The cache lacks the current version of a corrupt record, so the original guard would never hold, and the record
@@ -213,20 +213,20 @@ async def read_store(
 ) -> StoreSnapshot:
     """Read keys and prefixes from the store. Raise TemporarilyRefused if it is unavailable.
 
-    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for `UNAVAILABLE_RETRY_S`.
+    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for `STORE_RETRY_PERIOD_S`.
     """
     now = asyncio.get_running_loop().time
-    refuses_at_s = now() + UNAVAILABLE_RETRY_S
+    refuses_at_s = now() + STORE_RETRY_PERIOD_S
     while True:
         try:
             return await context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
         except (StoreUnavailable, StoreAlarm) as problem:
             if isinstance(problem, StoreAlarm) or now() >= refuses_at_s:
-                raise store_read_failure(problem) from problem
-            await asyncio.sleep(RETRY_DELAY_S)
+                raise store_read_error(problem) from problem
+            await asyncio.sleep(STORE_RETRY_DELAY_S)
 
 
-def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefused:
+def store_read_error(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefused:
     """Return the error that a caller gets if the store could not be read."""
     return TemporarilyRefused(_alarm(problem) if isinstance(problem, StoreAlarm) else _unavailable())
 
@@ -234,7 +234,7 @@ def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRef
 async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
     """Send the transaction to the store, and retry until its outcome is known."""
     now = asyncio.get_running_loop().time
-    unknown, refuses_at_s = False, now() + UNAVAILABLE_RETRY_S
+    unknown, refuses_at_s = False, now() + STORE_RETRY_PERIOD_S
     try:
         async with asyncio.timeout(COMMIT_TIMEOUT_S):
             while True:
@@ -245,7 +245,7 @@ async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
                 except StoreUnavailable as problem:
                     if not unknown and now() >= refuses_at_s:
                         raise TemporarilyRefused(_unavailable()) from problem
-                    await asyncio.sleep(RETRY_DELAY_S)
+                    await asyncio.sleep(STORE_RETRY_DELAY_S)
     except TimeoutError as problem:
         raise ChangeOutcomeUnknown(_outcome_unknown()) from problem
     except StoreAlarm as problem:
@@ -275,7 +275,7 @@ async def wait_for_cache(context: Context, revision: int, *, is_required: bool =
     On timeout, raise TemporarilyRefused, or return if `is_required` is false.
     """
     try:
-        async with asyncio.timeout(CATCH_UP_TIMEOUT_S):
+        async with asyncio.timeout(CACHE_CATCH_UP_TIMEOUT_S):
             while context.view.position.revision < revision:
                 await context.changes.wait_for_change()
     except TimeoutError as problem:

@@ -53,12 +53,12 @@ def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus
     If the owner has not reported since it last joined, the resource is considered offline (rule 14).
     """
     resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
-    status = last_report(view, resource.group)
+    status = last_group_status(view, resource.group)
     known = status.resources.get(resource.id) if status is not None else None
     return known or ResourceStatus(state="offline")
 
 
-def last_report(view: ClusterView, group: str) -> GroupStatus | None:
+def last_group_status(view: ClusterView, group: str) -> GroupStatus | None:
     """Return the group status that its owner last reported since joining, or None.
 
     The report may predate the group's current assignment, so it is meant for display. Decisions use only reports under
@@ -71,25 +71,25 @@ def last_report(view: ClusterView, group: str) -> GroupStatus | None:
     return known.record
 
 
-def is_acknowledged(view: ClusterView, group: str) -> bool:
+def is_intent_acknowledged(view: ClusterView, group: str) -> bool:
     """Return True if the group's owner has reported a status since the group's desired state last changed.
 
     Without this check, a group that was just started and then stopped could look offline too early. Also return True if
     the group has no live owner, because then nobody has to acknowledge the change.
     """
     if instances := view.instances.get(group):
-        return all(is_acknowledged(view, instance) for instance in instances.values())
+        return all(is_intent_acknowledged(view, instance) for instance in instances.values())
     intent, assignment = view.intents.get(group), assignment_of(view, group)
     if intent is None or assignment is None:
         return True
     owner = view.authority.up().get(assignment.owner)
     if owner is None or owner.record.incarnation != assignment.incarnation:
         return True
-    report = last_report(view, group)
+    report = last_group_status(view, group)
     return report is not None and report.intent >= intent.revision
 
 
-def shown_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
+def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the status of a resource for display.
 
     This is what its owner node last reported, unless that node has failed or lost its lease since (rule 14).
@@ -116,7 +116,7 @@ def shown_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
 
 def state_of_resource(view: ClusterView, resource: ResourceSpec) -> ShownResourceState:
     """Return the state of a resource for display."""
-    state = shown_state(shown_status(view, resource).working_state)
+    state = shown_state(display_status(view, resource).working_state)
     return "suspended" if resource.group in view.suspended_groups and state not in {"offline", "failed"} else state
 
 
@@ -136,7 +136,7 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
     states = [
         (status.working_state, False) if resource.critical else (status.state, should_be_online(resource, intent))
         for resource in members
-        if not (status := shown_status(view, resource)).is_spare
+        if not (status := display_status(view, resource)).is_spare
     ]
     counting = [state for state, is_failure_ignored in states if not (is_failure_ignored and state in STOPPED_STATES)]
     found = group_state(counting or [state for state, _ in states] or ["offline"])
@@ -162,7 +162,7 @@ def is_group_offline(view: ClusterView, group: str) -> bool:
     intent = view.intent(group)
     wanted = wants_online(intent)
     quiet = all(resource_status(view, resource).state in STOPPED_STATES for resource in members.values())
-    return not wanted and quiet and is_acknowledged(view, group) and not view.instances.get(group)
+    return not wanted and quiet and is_intent_acknowledged(view, group) and not view.instances.get(group)
 
 
 def is_in_desired_state(view: ClusterView, group: str) -> bool:
@@ -172,7 +172,7 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
     """
     intent = view.intent(group)
     assignment = assignment_of(view, group)
-    if intent.move is not None or assignment is None or assignment.is_moving or not is_acknowledged(view, group):
+    if intent.move is not None or assignment is None or assignment.is_moving or not is_intent_acknowledged(view, group):
         return False
     status = view.group_status(assignment)
     if status is None:

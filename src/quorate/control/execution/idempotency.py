@@ -18,7 +18,7 @@ from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.history.change_id import change_id_time_s
 from quorate.model.problems import Refused, error, quoted
 
-MAX_ID_AGE_S: Final = 300.0
+MAX_CHANGE_ID_AGE_S: Final = 300.0
 """The maximum difference between the timestamp in a new change's id and this node's clock, in seconds. Audit records
 are kept longer (`core.housekeeping.history_retention`), so a retried request always finds its record."""
 
@@ -46,10 +46,10 @@ async def find_committed_change(context: Context, change_id: str, author: str) -
     return CommittedChange(done, item.mod_revision)
 
 
-def is_recent(context: Context, change_id: str) -> bool:
-    """Return True if the timestamp in a client-chosen change id is within `MAX_ID_AGE_S` of this node's clock."""
+def is_recent_change_id(context: Context, change_id: str) -> bool:
+    """Return True if the timestamp in a client-chosen change id is within `MAX_CHANGE_ID_AGE_S` of this node's clock."""
     made_s = change_id_time_s(change_id)
-    return made_s is not None and abs(made_s - context.wall_time_s()) <= MAX_ID_AGE_S
+    return made_s is not None and abs(made_s - context.wall_time_s()) <= MAX_CHANGE_ID_AGE_S
 
 
 def check_new_change_id(context: Context, change_id: str) -> None:
@@ -57,5 +57,7 @@ def check_new_change_id(context: Context, change_id: str) -> None:
 
     The history of changes is sorted by the time in the id, and old records are deleted.
     """
-    if not is_recent(context, change_id):
-        raise Refused([error("change_id_time", where="change_id", id=quoted(change_id), limit_s=f"{MAX_ID_AGE_S:g}")])
+    if not is_recent_change_id(context, change_id):
+        raise Refused(
+            [error("change_id_time", where="change_id", id=quoted(change_id), limit_s=f"{MAX_CHANGE_ID_AGE_S:g}")]
+        )

@@ -1,7 +1,7 @@
 """Look up objects by name or id, and report a problem if there is no such object.
 
 Names are case-insensitive. If an object is not found, each function appends a problem to the caller's list and returns
-None, so that a command can continue and find all other problems. A command that cannot continue uses `require`.
+None, so that a command can continue and find all other problems. A command that cannot continue uses `find_or_refuse`.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from ipaddress import ip_interface
 from typing import Final, TypeVar
 
-from quorate.control.execution.names import ambiguous_name, unknown_name
+from quorate.control.execution.names import ambiguous_name_error, unknown_name_error
 from quorate.core.network.network_state import NetworkInterface, network_statuses
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -26,7 +26,7 @@ from quorate.model.resources.workload import GroupSpec, ResourceSpec
 T = TypeVar("T")
 
 
-def require(find: Callable[[ClusterView, str, list[Problem]], T | None], view: ClusterView, name: str) -> T:
+def find_or_refuse(find: Callable[[ClusterView, str, list[Problem]], T | None], view: ClusterView, name: str) -> T:
     """Look up a name with `find`, a function of this module. Raises Refused if there is no such object."""
     problems: list[Problem] = []
     found = find(view, name, problems)
@@ -43,9 +43,9 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
         problems.append(error("name_of_a_copy", where=where, name=name, stored=instance[0].name))
     elif spec is None and (group := view.cloned_groups.get(name.partition(AT)[0].casefold())) is not None:
         instances = (f"{group.name}{AT}{known.record.name}" for known in view.nodes.values())
-        problems.append(unknown_name("group", name, instances, where))
+        problems.append(unknown_name_error("group", name, instances, where))
     elif spec is None:
-        problems.append(unknown_name("group", name, [k.record.name for k in view.stored_groups.values()], where))
+        problems.append(unknown_name_error("group", name, [k.record.name for k in view.stored_groups.values()], where))
     return spec
 
 
@@ -97,23 +97,23 @@ def find_resource(
     if len(found) == 1:
         return found[0]
     if found:
-        problems.append(ambiguous_name(name, map(view.full_name, found), where))
+        problems.append(ambiguous_name_error(name, map(view.full_name, found), where))
     elif not has_group and (group := find_group(view, name, [])) is not None:
         members = ", ".join(sorted(map(view.full_name, view.resources_of.get(group.id, {}).values()))) or "none"
         problems.append(error("name_of_a_group", where=where, name=group.name, resources=members))
     else:
         names = map(view.full_name if has_group else view.resource_name, specs)
-        problems.append(unknown_name("resource", name, names, where))
+        problems.append(unknown_name_error("resource", name, names, where))
     return None
 
 
-MAX_DIGITS: Final = 18
+MAX_INTEGER_DIGITS: Final = 18
 """The maximum number of digits that `parse_uint` accepts."""
 
 
 def parse_uint(text: str) -> int | None:
-    """Parse a non-negative integer. Return None if the text is not one, or has more than `MAX_DIGITS` digits."""
-    return int(text) if text.isascii() and text.isdigit() and len(text) <= MAX_DIGITS else None
+    """Parse a non-negative integer. Return None if the text is not one, or has more than `MAX_INTEGER_DIGITS` digits."""
+    return int(text) if text.isascii() and text.isdigit() and len(text) <= MAX_INTEGER_DIGITS else None
 
 
 def find_node(view: ClusterView, name: str, problems: list[Problem], where: str = "node") -> NodeSpec | None:
@@ -126,7 +126,7 @@ def find_node(view: ClusterView, name: str, problems: list[Problem], where: str 
     if spec is None and not view.nodes:
         problems.append(error("cluster_not_formed"))
     elif spec is None:
-        problems.append(unknown_name("node", name, [k.record.name for k in view.nodes.values()], where))
+        problems.append(unknown_name_error("node", name, [k.record.name for k in view.nodes.values()], where))
     return spec
 
 
@@ -136,11 +136,11 @@ def find_network(view: ClusterView, name: str, problems: list[Problem], where: s
     spec = found.record if found else view.find(view.networks, name)
     spec = spec or next((k.record for k in view.networks.values() if name in k.record.prefixes), None)
     if spec is None:
-        problems.append(unknown_name("network", name, [k.record.name for k in view.networks.values()], where))
+        problems.append(unknown_name_error("network", name, [k.record.name for k in view.networks.values()], where))
     return spec
 
 
-LAST: Final = "last"
+LAST_INCIDENT_ALIAS: Final = "last"
 """The alias for the id of the newest incident."""
 
 
@@ -149,7 +149,7 @@ def find_incident(
 ) -> Incident | None:
     """Return the incident with this id (`last` means the newest), or add a problem and return None."""
     newest = max(view.incidents, key=incident_sort_key, default="")
-    found = view.incidents.get(newest if incident == LAST else incident)
+    found = view.incidents.get(newest if incident == LAST_INCIDENT_ALIAS else incident)
     if found is None:
         problems.append(error("incident_unknown", where=where, incident=quoted(incident)))
     return found.record if found is not None else None
@@ -179,7 +179,7 @@ def find_interface(
     }
     found = next((pair for entry, pair in known.items() if entry.casefold() == name.casefold()), None)
     if found is None:
-        problems.append(unknown_name("interface", name, known, where))
+        problems.append(unknown_name_error("interface", name, known, where))
     return found
 
 

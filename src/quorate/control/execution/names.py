@@ -34,14 +34,14 @@ def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]
     return [error("name_form", where=where, name=quoted(name), most=MAX_NAME_CHARS, allowed=allowed)]
 
 
-def unknown_name(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
+def unknown_name_error(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
     """Build the error for an object name that does not exist. It suggests the closest existing name."""
     names = sorted(known)
     similar, shown = similar_name(name, names), _first_of(names)
     return error("name_unknown", where=where, similar=similar, kind=readable(kind), name=quoted(name), known=shown)
 
 
-def ambiguous_name(name: str, candidates: Iterable[str], where: str) -> Problem:
+def ambiguous_name_error(name: str, candidates: Iterable[str], where: str) -> Problem:
     """Build the error for a resource name that exists in several groups."""
     return error("name_ambiguous", where=where, name=quoted(name), candidates=_first_of(sorted(candidates)))
 
@@ -50,7 +50,7 @@ def _first_of(names: list[str]) -> str:
     return (", ".join(names[:10]) or "none") + (f" and {len(names) - 10} more" if len(names) > 10 else "")
 
 
-def unknown_input(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
+def unknown_value_error(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
     """Build the error for a request value that is not among the `known` choices, such as a role or a field.
 
     Unlike an unknown object name, this makes the request invalid (HTTP status 422).
@@ -67,22 +67,22 @@ def unknown_input(kind: str, name: str, known: Iterable[str], where: str) -> Pro
     )
 
 
-def type_problem(types: TypeCatalogue, name: str, where: str) -> Problem:
+def unusable_type_error(types: TypeCatalogue, name: str, where: str) -> Problem:
     """Build the error for a resource type that is unknown, or whose code is missing or faulty on this node."""
     if ":" in name or name in types.names():
         installed = types.search("")
         is_refused = name in installed or unit_of(name) or agent_refusal(name.rpartition(":")[2])
         similar = "" if is_refused else similar_name(name, installed)
         return error("type_unusable", where=where, similar=similar, type=quoted(name), reason=types.why_unusable(name))
-    return unknown_input("resource type", name, types.names(), where)
+    return unknown_value_error("resource type", name, types.names(), where)
 
 
-def name_taken(kind: str, name: str, where: str) -> Problem:
+def name_in_use_error(kind: str, name: str, where: str) -> Problem:
     """Build the error for a name that another object already uses."""
     return error("name_in_use", where=where, kind=readable(kind), name=quoted(name))
 
 
-def rename_index_entry(
+def update_name_index(
     kind: str, object_id: str, previous: str, wanted: str
 ) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
     """Return the guards and writes that update the unique-name index when an object is renamed.

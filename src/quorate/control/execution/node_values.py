@@ -11,7 +11,7 @@ from quorate.model.resources.node_values import AT, node_of, property_of, transl
 from quorate.model.resources.properties import PropertyValue
 
 
-def named_key(view: ClusterView, key: str) -> str:
+def key_with_node_name(view: ClusterView, key: str) -> str:
     """Replace the node number in a per-node property key by the node's name: `network@2` becomes `network@n2`.
 
     The key is returned unchanged if there is no such node.
@@ -23,7 +23,7 @@ def named_key(view: ClusterView, key: str) -> str:
 
 def with_node_names(view: ClusterView, stored: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return stored properties with node names instead of node numbers in their keys."""
-    return {named_key(view, key): value for key, value in stored.items()}
+    return {key_with_node_name(view, key): value for key, value in stored.items()}
 
 
 def with_node_numbers(view: ClusterView, named: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
@@ -31,7 +31,7 @@ def with_node_numbers(view: ClusterView, named: Mapping[str, PropertyValue]) -> 
     return translate_nodes(named, lambda name: str(node.node) if (node := find_node(view, name, [])) else None)
 
 
-def with_known_nodes(
+def with_canonical_node_names(
     view: ClusterView, given: Mapping[str, PropertyValue], problems: list[Problem]
 ) -> dict[str, PropertyValue]:
     """Return properties with the canonical name of each node in their keys. Add a problem for each unknown node."""

@@ -24,14 +24,14 @@ class PageRequest(LocalValue):
     limit: int | None = None
 
 
-WHOLE_LIST: Final = PageRequest()
+UNPAGINATED_REQUEST: Final = PageRequest()
 
 
-def page_by_name(names: Mapping[str, str], part: PageRequest) -> tuple[list[str], int]:
+def paginate_by_name(names: Mapping[str, str], page: PageRequest) -> tuple[list[str], int]:
     """Return the ids of the objects on this page, sorted by name, and the total number of matches.
 
-    `names` maps ids to names. `part.after` can be a name or an id, and that object may have been deleted.
+    `names` maps ids to names. `page.after` can be a name or an id, and that object may have been deleted.
     """
-    wanted, after = part.text.casefold(), names.get(part.after, part.after).casefold()
+    wanted, after = page.text.casefold(), names.get(page.after, page.after).casefold()
     found = sorted((folded, own) for own, name in names.items() if wanted in (folded := name.casefold()))
-    return [own for folded, own in found if folded > after][: part.limit], len(found)
+    return [own for folded, own in found if folded > after][: page.limit], len(found)

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import TypeVar
 
 from quorate.control.execution.change import ChangeResult, Transaction
-from quorate.control.execution.specs import cached_plain_spec, flatten, spec_class_of, spec_name, to_plain
+from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_class_of, spec_name, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, decode, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, warning
@@ -34,9 +34,9 @@ def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
     kind = spec_class_of(write.key)
     if kind is None or not (b"=" in write.value or b"@" in write.value):
         return
-    record = to_plain(decode(write.value, kind[1], write.key))
-    before, name = flatten(write.key, cached_plain_spec(view, write.key)), spec_name(write.key, None, record)
-    for field, value in flatten(write.key, record).items():
+    record = spec_to_dict(decode(write.value, kind[1], write.key))
+    before, name = flatten_spec(write.key, cached_spec_dict(view, write.key)), spec_name(write.key, None, record)
+    for field, value in flatten_spec(write.key, record).items():
         if value != before.get(field):
             texts = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, str)]
             for secret in dict.fromkeys(secret for text in texts for secret, _ in secrets_in_text(text)):

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Literal, Protocol, TypeVar
 
-from quorate.control.execution.resource_types import NO_TYPES, TypeCatalogue
+from quorate.control.execution.resource_types import EMPTY_TYPE_CATALOG, TypeCatalogue
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
@@ -59,12 +59,12 @@ class TypedReadContext(ReadContext, Protocol):
 
 async def run_in_thread(query: Callable[[ReadContext], V], context: ReadContext) -> V:
     """Run `query` in a thread, on a copy of the node's current state. Return its result or raise its error."""
-    return await in_thread(query, copy_context(context))
+    return await in_thread(query, freeze_context(context))
 
 
-def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> TypedReadContext:
+def freeze_context(context: ReadContext, types: TypeCatalogue = EMPTY_TYPE_CATALOG) -> TypedReadContext:
     """Return a frozen copy of the node's current state. Call this only in the daemon's event loop."""
-    return ContextCopy(
+    return FrozenReadContext(
         node=context.node,
         types=types,
         view=context.view.copy_with_writes(()),
@@ -76,7 +76,7 @@ def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> Typed
     )
 
 
-class ContextCopy(LocalValue):
+class FrozenReadContext(LocalValue):
     """An immutable snapshot of a node's `TypedReadContext`, safe to use outside the event loop."""
 
     node: int
@@ -117,7 +117,7 @@ def not_formed_error(context: ReadContext) -> Refused:
     return Refused([error("cluster_not_formed"), *context.store_problems()])
 
 
-def as_of(context: ReadContext) -> AsOf:
+def cache_freshness(context: ReadContext) -> AsOf:
     """Return the cache's store revision and age, so that a query response shows how fresh it is."""
     position = context.view.position
     return AsOf(

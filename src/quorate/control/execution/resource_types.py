@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class TypeNotLoaded(Exception):
-    """Raised if loading a type needs a subprocess, which would block the event loop. See `with_types_loaded`."""
+    """Raised if loading a type needs a subprocess, which would block the event loop. See `retry_with_types_loaded`."""
 
     def __init__(self, type_name: str, code: str | None = None) -> None:
         super().__init__(type_name)
@@ -59,7 +59,7 @@ class TypeCatalogue(Protocol):
         """Return the names of all installed types that contain this text (case-insensitive)."""
 
 
-async def with_types_loaded(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
+async def retry_with_types_loaded(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
     """Return the result of `attempt`. If it needs a type that is not loaded, load it in a thread and retry."""
     while True:
         try:
@@ -93,5 +93,5 @@ class _NoTypes:
         return ()
 
 
-NO_TYPES: Final[TypeCatalogue] = _NoTypes()
+EMPTY_TYPE_CATALOG: Final[TypeCatalogue] = _NoTypes()
 """An empty catalog, for changes that need no resource types."""

@@ -29,7 +29,7 @@ _NOUNS: Final[dict[type[SecretHolder], tuple[str, str]]] = {
 """The noun and the CLI command for each kind of object that has secrets."""
 
 
-def secret_binding(holder: SecretHolder, name: str) -> str:
+def secret_associated_data(holder: SecretHolder, name: str) -> str:
     """Return the associated data that binds an encrypted secret to this object and property.
 
     The value cannot be decrypted for any other object or property.
@@ -48,7 +48,7 @@ def describe_secret(holder: SecretHolder, name: str) -> str:
     return f"{name} of {_NOUNS[type(holder)][0]} {holder.name}"
 
 
-def set_secret_command(view: ClusterView, holder: SecretHolder, name: str) -> str:
+def command_to_set_secret(view: ClusterView, holder: SecretHolder, name: str) -> str:
     """Return the CLI command that sets this secret."""
     shown = view.resource_name(holder) if isinstance(holder, ResourceSpec) else holder.name
     return f"quorate {_NOUNS[type(holder)][1]} set {shlex.quote(shown)} --secret-file {name}=FILE"
@@ -62,7 +62,7 @@ def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: 
     """
     keys, made = change_context.secret_keys, dict(holder.secrets)
     for name, value in given.items():
-        binding = secret_binding(holder, name)
+        binding = secret_associated_data(holder, name)
         if value is None:
             made.pop(name, None)
         else:
@@ -79,7 +79,7 @@ def reencrypt(holder: H, old: SecretKeys, new: SecretKeys) -> H:
     """
     made = {}
     for name, secret in holder.secrets.items():
-        binding = secret_binding(holder, name)
+        binding = secret_associated_data(holder, name)
         made[name] = secret if secret.missing else new.seal(old.open(secret, binding), binding, secret.set_by)
     return replace(holder, secrets=made)
 
@@ -89,7 +89,9 @@ def without_secret_values(holder: H) -> H:
     return replace(holder, secrets={name: Secret(set_by=secret.set_by) for name, secret in holder.secrets.items()})
 
 
-def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: ChangeContext) -> dict[str, PropertyValue]:
+def decrypt_resource_secrets(
+    view: ClusterView, spec: ResourceSpec, change_context: ChangeContext
+) -> dict[str, PropertyValue]:
     """Decrypt a resource's secrets, so that they can be re-encrypted for a duplicate of the resource.
 
     Raises Refused if this node cannot decrypt one of the values.
@@ -98,16 +100,16 @@ def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: Chan
     for name, secret in spec.secrets.items():
         try:
             assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
-            made[name] = change_context.secret_keys.open(secret, secret_binding(spec, name))
+            made[name] = change_context.secret_keys.open(secret, secret_associated_data(spec, name))
         except CannotDecrypt as problem:
-            secret_name, command = describe_secret(spec, name), set_secret_command(view, spec, name)
+            secret_name, command = describe_secret(spec, name), command_to_set_secret(view, spec, name)
             raise Refused(
                 [error("secret_not_copied", where=spec.name, secret=secret_name, why=problem, command=command)]
             ) from problem
     return made
 
 
-def add_missing_secret_names(
+def add_secret_placeholders(
     view: ClusterView, known: Versioned[H] | None, key: str, secrets: Mapping[str, Secret]
 ) -> Transaction[ChangeResult]:
     """Add placeholders for the secrets of an object created from the history or from a configuration file.
@@ -122,7 +124,7 @@ def add_missing_secret_names(
             "secret_missing",
             where=renewed.name,
             secret=describe_secret(renewed, name),
-            command=set_secret_command(view, renewed, name),
+            command=command_to_set_secret(view, renewed, name),
         )
         for name in secrets
     ]
@@ -138,7 +140,7 @@ def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> di
     made = {}
     for name, secret in device.secrets.items():
         try:
-            made[name] = str(keys.open(secret, secret_binding(device, name)))
+            made[name] = str(keys.open(secret, secret_associated_data(device, name)))
         except CannotDecrypt as problem:
             raise CannotDecrypt(f"{describe_secret(device, name)} cannot be read: {problem}") from problem
         if not made[name].isprintable():  # a restored value can contain anything, but a fence agent reads one line

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from quorate.control.execution.node_values import named_key
+from quorate.control.execution.node_values import key_with_node_name
 from quorate.control.execution.secret_values import without_secret_values
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
@@ -75,7 +75,7 @@ def cached_spec(view: ClusterView, key: str) -> Versioned[Any] | None:
     return tables[prefix].get(int(own) if prefix == keys.SPEC_NODE else own) if prefix is not None else None
 
 
-def to_plain(record: Value) -> Plain:
+def spec_to_dict(record: Value) -> Plain:
     """Return a record as a plain dict. It contains the names of secrets, but not their values."""
     if isinstance(record, AlertReceiver | FenceDevice | ResourceSpec):
         record = without_secret_values(record)
@@ -83,27 +83,27 @@ def to_plain(record: Value) -> Plain:
     return made
 
 
-def cached_plain_spec(view: ClusterView, key: str) -> Plain | None:
+def cached_spec_dict(view: ClusterView, key: str) -> Plain | None:
     """Return the cached spec under this key as a plain dict."""
     known = cached_spec(view, key)
-    return to_plain(known.record) if known is not None else None
+    return spec_to_dict(known.record) if known is not None else None
 
 
-def from_plain(key: str, value: Plain) -> Value:
+def spec_from_dict(key: str, value: Plain) -> Value:
     """Convert a plain dict back into the record for this key. Raises CorruptData if it is invalid."""
     found = spec_class_of(key)
     assert found is not None, key
     return decode(encode(value), found[1], key)
 
 
-def flatten(key: str, value: Plain | None) -> dict[str, Any]:
+def flatten_spec(key: str, value: Plain | None) -> dict[str, Any]:
     """Return all fields of a spec with their values, including defaults.
 
     Entries of nested mappings get dotted names. Raises CorruptData if the spec is invalid.
     """
     if value is None:
         return {}
-    record = from_plain(key, value)
+    record = spec_from_dict(key, value)
     made: dict[str, Any] = {}
     for name in record.__struct_fields__:
         content: Any = decode(encode(getattr(record, name)), object)
@@ -119,7 +119,7 @@ def changed_fields(before: Mapping[str, Any], after: Mapping[str, Any]) -> tuple
     return tuple(name for name in dict.fromkeys((*before, *after)) if before.get(name) != after.get(name))
 
 
-def object_change(view: ClusterView, key: str, before: Plain | None, after: Plain | None) -> ObjectChange | None:
+def diff_object(view: ClusterView, key: str, before: Plain | None, after: Plain | None) -> ObjectChange | None:
     """Return the diff between two versions of an object, or None if they are equal.
 
     Other objects in the diff are shown under their current names.
@@ -127,14 +127,14 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
     found = spec_class_of(key)
     if found is None or before == after:
         return None
-    old, new = flatten(key, before), flatten(key, after)
+    old, new = flatten_spec(key, before), flatten_spec(key, after)
     action: ChangeAction = "changed" if before is not None and after is not None else "removed" if before else "added"
     fields = tuple(
         _field_change(view, name, old.get(name), new.get(name))
         for name in changed_fields(old, new)
         if action == "changed" or (old or new).get(name) not in ("", [], None)
     )
-    record = from_plain(key, after or before or {}) if key.startswith(keys.SPEC_RESOURCE) else None
+    record = spec_from_dict(key, after or before or {}) if key.startswith(keys.SPEC_RESOURCE) else None
     name = view.resource_name(record) if isinstance(record, ResourceSpec) else spec_name(key, before, after)
     return ObjectChange(action=action, kind=found[0], name=name, key=key, fields=fields)
 
@@ -145,11 +145,11 @@ def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> Fie
         old, new = (version_of(code.encode()) if isinstance(code, str) else None for code in (before, after))
         return FieldChange(field="version", before=old, after=new)
     if field.startswith("properties."):
-        return FieldChange(field=named_key(view, field), before=before, after=after)
+        return FieldChange(field=key_with_node_name(view, field), before=before, after=after)
     if field.startswith("secrets."):
         word = "(another value)" if before and after else "(set)"
         return FieldChange(field=field, before="(set)" if before else None, after=word if after else None)
-    return FieldChange(field=field, before=_with_names(view, field, before), after=_with_names(view, field, after))
+    return FieldChange(field=field, before=_ids_to_names(view, field, before), after=_ids_to_names(view, field, after))
 
 
 def spec_name(key: str, before: Plain | None, after: Plain | None) -> str:
@@ -157,7 +157,7 @@ def spec_name(key: str, before: Plain | None, after: Plain | None) -> str:
     return str((after or before or {}).get("name") or key.rpartition("/")[2])
 
 
-def _with_names(view: ClusterView, field: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is
+def _ids_to_names(view: ClusterView, field: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is
 
     def name(own: str) -> str:
         known = view.resources.get(own) or view.groups.get(own) or view.sets.get(own)

@@ -11,22 +11,22 @@ from collections.abc import Iterable
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.resource_types import TypeNotLoaded
-from quorate.control.execution.wait import Condition, Outcome, wait_for
+from quorate.control.execution.wait import WaitCondition, WaitOutcome, wait_for
 from quorate.core.explain.health_check import check_result, check_warnings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem
 from quorate.model.resources.workload import ResourceSpec
 
-STEADY_S = 2.0
+STABILITY_PERIOD_S = 2.0
 """How long a newly started program is monitored, in seconds.
 
 A program that daemonizes or rejects its settings has exited by then."""
-RECENT_START_S = 60.0
+RECENT_START_WINDOW_S = 60.0
 """Programs that started more than this many seconds ago are not monitored.
 
 The clock skew between nodes is much smaller than this."""
 
-NEW_CHECK_S = 6.0
+FIRST_HEALTH_CHECK_WAIT_S = 6.0
 """How long a command waits for a health check that has never passed. By default, one attempt takes at most 5 s."""
 
 RecentStarts = dict[str, tuple[int, float]]
@@ -34,16 +34,16 @@ RecentStarts = dict[str, tuple[int, float]]
 online."""
 
 
-async def wait_until_steady(
-    context: Context, started: str, condition: Condition, timeout_s: float, revision: int = 0
-) -> Outcome:
-    """Wait for `condition`, and return `done` only if the started programs still run `STEADY_S` seconds later.
+async def wait_until_stable(
+    context: Context, started: str, condition: WaitCondition, timeout_s: float, revision: int = 0
+) -> WaitOutcome:
+    """Wait for `condition`, and return `done` only if the started programs still run `STABILITY_PERIOD_S` seconds later.
 
     `started` is the id of a group or resource. If a program exits meanwhile, the wait restarts with the program's next
     start. If a resource's health check has ever passed before, it must also pass after this start.
     """
 
-    def is_ready(view: ClusterView) -> Outcome:
+    def is_ready(view: ClusterView) -> WaitOutcome:
         outcome = condition(view)
         awaited = (spec.critical and resource_status(view, spec).awaits_check for spec in _members(view, started))
         return "pending" if outcome == "done" and any(awaited) else outcome
@@ -56,22 +56,24 @@ async def wait_until_steady(
         if outcome != "done" or not starts:
             return outcome
 
-        def check(view: ClusterView, same: RecentStarts = starts) -> Outcome:
+        def check(view: ClusterView, same: RecentStarts = starts) -> WaitOutcome:
             still_runs = condition(view) == "done" and same.items() <= _recent_starts(context, view, started).items()
             return "pending" if still_runs else "failed"
 
         left_s = end_s - clock.time()
-        if await wait_for(context, check, min(STEADY_S, left_s)) == "pending":
-            return "done" if left_s >= STEADY_S and not context.changes.closed else "pending"
+        if await wait_for(context, check, min(STABILITY_PERIOD_S, left_s)) == "pending":
+            return "done" if left_s >= STABILITY_PERIOD_S and not context.changes.closed else "pending"
 
 
-async def wait_for_new_checks(context: Context, changed: str, timeout_s: float, *, until_passed: bool) -> list[Problem]:
+async def wait_for_new_health_checks(
+    context: Context, changed: str, timeout_s: float, *, until_passed: bool
+) -> list[Problem]:
     """Wait briefly for the health checks of a group or resource that have never passed. Return a warning for each.
 
     The wait ends with the first result of each check, or with its first success if `until_passed` is True.
     """
 
-    def are_tried(view: ClusterView) -> Outcome:
+    def are_tried(view: ClusterView) -> WaitOutcome:
         for spec in _members(view, changed):
             status = resource_status(view, spec)
             result = check_result(spec, status)
@@ -80,7 +82,7 @@ async def wait_for_new_checks(context: Context, changed: str, timeout_s: float, 
                 return "pending"
         return "done"
 
-    await wait_for(context, are_tried, min(timeout_s, NEW_CHECK_S))
+    await wait_for(context, are_tried, min(timeout_s, FIRST_HEALTH_CHECK_WAIT_S))
     view = context.view
     return [one for spec in _members(view, changed) for one in check_warnings(view, spec, resource_status(view, spec))]
 
@@ -96,13 +98,13 @@ def _recent_starts(context: Context, view: ClusterView, started: str) -> RecentS
     found: RecentStarts = {}
     for spec in _members(view, started):
         status, assignment = resource_status(view, spec), assignment_of(view, spec.group)
-        recent = status.state == "online" and context.wall_time_s() - status.changed_at_s < RECENT_START_S
-        if recent and assignment is not None and _may_exit(context, spec):
+        recent = status.state == "online" and context.wall_time_s() - status.changed_at_s < RECENT_START_WINDOW_S
+        if recent and assignment is not None and _runs_a_process(context, spec):
             found[spec.id] = assignment.number, status.changed_at_s
     return found
 
 
-def _may_exit(context: Context, spec: ResourceSpec) -> bool:
+def _runs_a_process(context: Context, spec: ResourceSpec) -> bool:
     try:
         manifest = context.types.find(spec.type)
     except TypeNotLoaded:  # the change is committed, so the request cannot be retried

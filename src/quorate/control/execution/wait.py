@@ -12,10 +12,10 @@ from typing import Literal
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import (
     assignment_of,
-    is_acknowledged,
     is_failure_ignored,
     is_group_offline,
     is_in_desired_state,
+    is_intent_acknowledged,
     resource_status,
 )
 from quorate.core.authority.authority_view import Versioned
@@ -43,26 +43,26 @@ from quorate.model.resources.workload import (
     wants_online,
 )
 
-Outcome = Literal["done", "failed", "pending"]
-Condition = Callable[[ClusterView], Outcome]
+WaitOutcome = Literal["done", "failed", "pending"]
+WaitCondition = Callable[[ClusterView], WaitOutcome]
 
-MAX_WAIT_S = 3600.0
-POLL_INTERVAL_S = 0.05
+MAX_WAIT_TIMEOUT_S = 3600.0
+HEARTBEAT_POLL_INTERVAL_S = 0.05
 
 
-async def wait_for(context: Context, condition: Condition, timeout_s: float, revision: int = 0) -> Outcome:
+async def wait_for(context: Context, condition: WaitCondition, timeout_s: float, revision: int = 0) -> WaitOutcome:
     """Wait until `condition` returns `done` or `failed`, and return that. Return `pending` on timeout.
 
     The condition is evaluated only after the cache has reached `revision`, the revision of the change. An older cache
     could still show the state from before the change, which may look like the expected one.
     """
 
-    def check() -> Outcome:
+    def check() -> WaitOutcome:
         return condition(context.view) if context.view.position.revision >= revision else "pending"
 
     outcome = check()
     try:
-        async with asyncio.timeout(min(timeout_s, MAX_WAIT_S)):
+        async with asyncio.timeout(min(timeout_s, MAX_WAIT_TIMEOUT_S)):
             while outcome == "pending" and not context.changes.closed:
                 await context.changes.wait_for_change()
                 outcome = check()
@@ -71,23 +71,23 @@ async def wait_for(context: Context, condition: Condition, timeout_s: float, rev
     return outcome
 
 
-async def wait_for_heartbeats_to_stop(context: Context, node: int, timeout_s: float) -> Outcome:
+async def wait_for_heartbeats_to_stop(context: Context, node: int, timeout_s: float) -> WaitOutcome:
     """Wait until the node's sentinel stops sending heartbeats.
 
     The sentinel is the last process of a node to exit.
     """
     try:
-        async with asyncio.timeout(min(timeout_s, MAX_WAIT_S)):
+        async with asyncio.timeout(min(timeout_s, MAX_WAIT_TIMEOUT_S)):
             while True:
                 report = context.report()
                 if report is not None and all(heard.silent for heard in report.heard if heard.peer.node == node):
                     return "done"
-                await asyncio.sleep(POLL_INTERVAL_S)  # a sentinel's report does not change the cache
+                await asyncio.sleep(HEARTBEAT_POLL_INTERVAL_S)  # a sentinel's report does not change the cache
     except TimeoutError:
         return "pending"
 
 
-def until_group_online(group: str, target: int = 0, move: str = "") -> Condition:
+def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondition:
     """Return a condition that is met when every resource of the group that should be online is online.
 
     With `target`, the group must also have moved to this node. The condition fails if the owner gave up and no other
@@ -95,12 +95,12 @@ def until_group_online(group: str, target: int = 0, move: str = "") -> Condition
     """
     moved = until_group_moved(group, move, target.__eq__)
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         stored = stored_id(group)
         if not view.resources_of.get(stored) or not wants_online(view.intent(stored)):
             return "failed"  # the group is deleted, has no resources that could be online, or should be offline
         if view.groups[stored].record.is_cloned:
-            return _instances_online(view, group)
+            return _clone_start_outcome(view, group)
         if target:
             return moved(view)
         if is_in_desired_state(view, group):
@@ -110,11 +110,11 @@ def until_group_online(group: str, target: int = 0, move: str = "") -> Condition
     return check
 
 
-def _instances_online(view: ClusterView, group: str) -> Outcome:
+def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
     spec = view.groups[stored_id(group)].record
     decided = decide(PlacementState(view), spec, DecisionTime(0.0))
     instances = [group] if is_clone_instance(group) else view.assigned_ids(group)
-    if decided.decisions or spec.id in view.assignments or not is_acknowledged(view, spec.id):
+    if decided.decisions or spec.id in view.assignments or not is_intent_acknowledged(view, spec.id):
         return "pending"
     found = {instance_health(view, instance) for instance in instances}
     if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
@@ -123,49 +123,49 @@ def _instances_online(view: ClusterView, group: str) -> Outcome:
     return "done" if is_enough or ("works" in found and "failed" not in found) else "failed"
 
 
-def until_core_group_online(restart: str) -> Condition:
+def until_core_group_online(restart: str) -> WaitCondition:
     """Return a wait condition that is met when the cluster's virtual IP is online.
 
     `restart` is the id of the request that restarts the address after a change, or "" if there is none.
     """
     restarted, online = until_resource_failed(CORE_ADDRESS, restart), until_group_online(CORE_GROUP)
 
-    def check(view: ClusterView) -> Outcome:
-        outcome: Outcome = restarted(view) if restart else "done"
+    def check(view: ClusterView) -> WaitOutcome:
+        outcome: WaitOutcome = restarted(view) if restart else "done"
         return online(view) if outcome == "done" else outcome
 
     return check
 
 
-def until_desired_state(view: ClusterView, group: str) -> Condition:
+def until_desired_state(view: ClusterView, group: str) -> WaitCondition:
     """Return a condition that is met when a group reaches the state that is currently desired."""
     return until_group_online(group) if view.intent(group).persistent_state else until_group_offline(group)
 
 
-def all_of(conditions: Sequence[Condition]) -> Condition:
+def all_of(conditions: Sequence[WaitCondition]) -> WaitCondition:
     """Combine wait conditions: the result is met when all are met, and fails when any fails."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         found = {condition(view) for condition in conditions}
         return "failed" if "failed" in found else "pending" if "pending" in found else "done"
 
     return check
 
 
-def until_group_offline(group: str) -> Condition:
+def until_group_offline(group: str) -> WaitCondition:
     """Return a condition that is met when nothing of the group is running.
 
     The condition fails if a resource does not stop, and its `stop_failure_action` is `hold`.
     """
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         if group not in view.groups or is_group_offline(view, group):
             return "done"
         if is_clone_instance(group) and any(
-            _cannot_leave(view, one) for one in groups_of(view, instance_node(group)) if _needs(view, one, group)
+            _cannot_leave(view, one) for one in groups_owned_by(view, instance_node(group)) if _needs(view, one, group)
         ):
             return "failed"
-        return "failed" if is_acknowledged(view, group) and _is_stop_blocked(view, group) else "pending"
+        return "failed" if is_intent_acknowledged(view, group) and _is_stop_blocked(view, group) else "pending"
 
     return check
 
@@ -176,13 +176,13 @@ def _is_stop_blocked(view: ClusterView, group: str) -> bool:
     return any(member.stop_failure_action == "hold" for member in stuck)
 
 
-def until_group_moved(group: str, move: str, is_target: Callable[[int], bool]) -> Condition:
+def until_group_moved(group: str, move: str, is_target: Callable[[int], bool]) -> WaitCondition:
     """Return a condition that is met when a move has finished and the group is on an expected node.
 
     `is_target` says whether a node is expected. The condition fails if the group ends up on another node.
     """
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         intent, assignment = view.intent(group), assignment_of(view, group)
         if assignment is None:
             return "failed"
@@ -195,14 +195,14 @@ def until_group_moved(group: str, move: str, is_target: Callable[[int], bool]) -
     return check
 
 
-def until_resource_online(resource: str) -> Condition:
+def until_resource_online(resource: str) -> WaitCondition:
     """Return a wait condition that is met when the resource is online, and fails when its restarts are exhausted."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.resources.get(resource)
         if known is None:
             return "failed"
-        if not is_acknowledged(view, known.record.group):
+        if not is_intent_acknowledged(view, known.record.group):
             return "pending"
         if resource_status(view, known.record).state == "online":
             return "done"
@@ -215,26 +215,26 @@ def until_resource_online(resource: str) -> Condition:
     return check
 
 
-def until_resource_offline(resource: str) -> Condition:
+def until_resource_offline(resource: str) -> WaitCondition:
     """Return a condition that is met when nothing of the resource is running."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.resources.get(resource)
         if known is None:
             return "done"
         quiet = resource_status(view, known.record).state in STOPPED_STATES
-        return "done" if quiet and is_acknowledged(view, known.record.group) else "pending"
+        return "done" if quiet and is_intent_acknowledged(view, known.record.group) else "pending"
 
     return check
 
 
-def until_resource_failed(resource: str, request: str) -> Condition:
+def until_resource_failed(resource: str, request: str) -> WaitCondition:
     """Return a condition that is met when the owner has marked the resource as failed.
 
     The reaction, such as a restart or failover, may still be in progress then.
     """
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.resources.get(resource)
         if known is None:
             return "failed"
@@ -247,16 +247,16 @@ def until_resource_failed(resource: str, request: str) -> Condition:
     return check
 
 
-def until_resource_maintenance(resource: str, *, on: bool) -> Condition:
+def until_resource_maintenance(resource: str, *, on: bool) -> WaitCondition:
     """Return a condition that is met when the resource has entered or left maintenance.
 
     During maintenance, the resource host ignores the resource's health checks. The condition fails if the resource is
     deleted, or is not running when maintenance should start.
     """
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.resources.get(resource)
-        if known is None or not is_acknowledged(view, known.record.group):
+        if known is None or not is_intent_acknowledged(view, known.record.group):
             return "failed" if known is None else "pending"
         status = resource_status(view, known.record)
         if status.flags.maintained == on:
@@ -266,14 +266,14 @@ def until_resource_maintenance(resource: str, *, on: bool) -> Condition:
     return check
 
 
-def until_node_drained(node: int) -> Condition:
+def until_node_drained(node: int) -> WaitCondition:
     """Return a condition that is met when the node no longer owns any group.
 
     The condition fails if groups remain that no other node can take.
     """
 
-    def check(view: ClusterView) -> Outcome:
-        left = groups_of(view, node)
+    def check(view: ClusterView) -> WaitOutcome:
+        left = groups_owned_by(view, node)
         if not left:
             return "done"
         moving = any(view.assignments[group].record.is_moving for group in left)
@@ -296,37 +296,37 @@ def _needs(view: ClusterView, group: str, instance: str) -> bool:
     return not is_clone_instance(group) and view.groups[group].record.name in groups_that_need(view, instance)
 
 
-def groups_of(view: ClusterView, node: int) -> list[str]:
+def groups_owned_by(view: ClusterView, node: int) -> list[str]:
     """Return the groups that a node owns."""
     return [group for group, known in view.assignments.items() if known.record.owner == node and group in view.groups]
 
 
-def until_node_evicted(node: int) -> Condition:
+def until_node_evicted(node: int) -> WaitCondition:
     """Return a wait condition that is met when the node has been removed from the cluster.
 
     It fails if the eviction is canceled, or is blocked by groups that cannot move or by the node's quorum vote.
     """
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         if node not in view.nodes:
             return "done"
         eviction = view.node_intent(node).eviction
         if eviction is None:
             return "failed"  # the eviction was canceled
-        moving = any(view.assignments[group].record.is_moving for group in groups_of(view, node))
+        moving = any(view.assignments[group].record.is_moving for group in groups_owned_by(view, node))
         stuck = not eviction.force and not moving and node in view.authority.up() and bool(unmovable_groups(view, node))
         return "failed" if stuck or vote_obstacle(view, node) else "pending"
 
     return check
 
 
-def until_vote_removed(node: int) -> Condition:
+def until_vote_removed(node: int) -> WaitCondition:
     """Return a condition that is met when a node with weight 0 has lost its vote.
 
     For any other weight it is met immediately: such a node gets its vote when the voting rules allow it.
     """
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.nodes.get(node)
         if known is None:
             return "failed"
@@ -336,19 +336,19 @@ def until_vote_removed(node: int) -> Condition:
     return check
 
 
-def until_node_stopped(node: int) -> Condition:
+def until_node_stopped(node: int) -> WaitCondition:
     """Return a condition that is met when the node has left the cluster."""
     return lambda view: "pending" if node in view.authority.up() else "done"
 
 
-def until_node_restarted(node: int, previous: str) -> Condition:
+def until_node_restarted(node: int, previous: str) -> WaitCondition:
     """Return a wait condition that is met when the node has restarted and rejoined the cluster.
 
     Its incarnation must differ from `previous`, and its stop request must be cleared, because a node can also get a new
     incarnation before it stops.
     """
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.authority.up().get(node)
         is_back = known is not None and known.record.incarnation != previous and not view.node_intent(node).stopping
         return "done" if is_back else "pending"
@@ -362,7 +362,7 @@ def _has_failed_permanently(view: ClusterView, group: str) -> bool:
     assignment = assignment_of(view, group)
     if assignment is None or assignment.is_moving or group not in view.groups:
         return False
-    if not is_acknowledged(view, group):
+    if not is_intent_acknowledged(view, group):
         return False  # the owner has not seen the latest request yet, so the failure is older
     if (why := initial_data_wait(view, assignment)) is not None and why.code == "data_on_several_nodes":
         return True  # only an administrator can choose between them
@@ -394,7 +394,7 @@ def _nodes_to_wait_for(view: ClusterView) -> dict[int, Versioned[NodeSpec]]:
     return {n: known for n, known in view.nodes.items() if known.record.votes or (n in up and not full)}
 
 
-def votes_settled(view: ClusterView) -> bool:
+def are_votes_settled(view: ClusterView) -> bool:
     """Return True if the quorum votes match the quorum settings as far as possible, and no change is pending."""
     spec = view.quorum_spec
     wanted = spec.model in MEMBER_MODELS
@@ -412,6 +412,6 @@ def votes_settled(view: ClusterView) -> bool:
     return not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and is_record_settled(view)
 
 
-def until_quorum_settled() -> Condition:
+def until_quorum_settled() -> WaitCondition:
     """Return a wait condition that is met when the quorum votes match the settings, and no change is pending."""
-    return lambda view: "done" if votes_settled(view) else "pending"
+    return lambda view: "done" if are_votes_settled(view) else "pending"

@@ -8,7 +8,7 @@ from typing import Any, Final, cast
 
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.context import Context
-from quorate.control.execution.read_context import ContextCopy, copy_context, format_rfc3339
+from quorate.control.execution.read_context import FrozenReadContext, format_rfc3339, freeze_context
 from quorate.core.authority.messages import Report
 from quorate.model.base import LocalValue
 from quorate.model.records import StoreSnapshot
@@ -20,16 +20,16 @@ from quorate.ports.worker import Worker, WorkerName, by_reference
 _WORKERS: Final[Mapping[Role, WorkerName]] = {Role.OPERATOR: "operator", Role.ADMINISTRATOR: "administrator"}
 
 
-def worker_of(caller: Caller, context: Context) -> Worker:
+def worker_for_caller(caller: Caller, context: Context) -> Worker:
     """Return the worker process that handles requests of this caller's role."""
     return context.workers[_WORKERS.get(caller.role, "viewer")]
 
 
 def worker_context(context: Context) -> Context:
     """Return a read-only copy of the node's context, for running a query or preview in a worker process."""
-    copy = copy_context(context, by_reference(context.types))
+    copy = freeze_context(context, by_reference(context.types))
     ids = random.Random(context.entropy(16))
-    fields = (getattr(copy, name) for name in ContextCopy.__struct_fields__)
+    fields = (getattr(copy, name) for name in FrozenReadContext.__struct_fields__)
     made = _WorkerContext(*fields, store=_Reader(by_reference(context.store)), _report=context.report(), _ids=ids)
     return cast("Context", made)
 
@@ -54,7 +54,7 @@ class _NoKeys(LocalValue):
         raise NotImplementedError
 
 
-class _WorkerContext(ContextCopy, kw_only=True):
+class _WorkerContext(FrozenReadContext, kw_only=True):
     store: _Reader
     _report: Report | None
     _ids: random.Random

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.group_state import assignment_of, is_group_offline
-from quorate.control.execution.lookup import find_group, find_node, guard_intent, require
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, guard_intent
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.filters import requirements_of, violated_constraint
@@ -24,9 +24,9 @@ from quorate.model.resources.workload import Reason, ResourceSpec, wants_online
 from quorate.schema.groups import AdoptionRequest
 
 
-def database_of(view: ClusterView, name: str) -> ResourceSpec:
+def database_resource_of(view: ClusterView, name: str) -> ResourceSpec:
     """Return the database resource of a group. Raises Refused."""
-    group = require(find_group, view, name)
+    group = find_or_refuse(find_group, view, name)
     spec = replicated_resource(view, group.id)
     if spec is None or spec.type != DATABASE_TYPE:
         raise Refused([error("group_without_database", where="group", group=group.name)])
@@ -50,11 +50,11 @@ def adopt_data(
     view: ClusterView, name: str, request: AdoptionRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Declare one node's database authoritative. All other replicas are rebuilt from it when the group starts."""
-    spec, problems = database_of(view, name), list[Problem]()
+    spec, problems = database_resource_of(view, name), list[Problem]()
     group, node = view.groups[spec.group].record, find_node(view, request.node, problems)
     if node is not None and node.node not in view.authority.up():
         problems.append(error("node_down", where="node", node=node.name))
-    elif node is not None and (against := _obstacle(view, spec, node.node, change_context.at_s)) is not None:
+    elif node is not None and (against := _placement_obstacle(view, spec, node.node, change_context.at_s)) is not None:
         why = format_reason(view, against)
         problems.append(error("adoption_on_other_node", where="node", node=node.name, group=group.name, why=why))
     if not _is_stopped(view, group.id):
@@ -76,10 +76,10 @@ def adopt_data(
     )
     change = Transaction(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))
     source = f" in {request.folder}" if request.folder else ""
-    return audited(change, change_context, "adopt", "group", f"the data{source} on {node.name} replace all others")
+    return with_audit(change, change_context, "adopt", "group", f"the data{source} on {node.name} replace all others")
 
 
-def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> Reason | None:
+def _placement_obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> Reason | None:
     group, now = view.groups[spec.group].record, assignment_of(view, spec.group)
     if now is not None and now.owner == node:
         return None
@@ -99,17 +99,17 @@ def _is_stopped(view: ClusterView, group: str) -> bool:
     return is_group_offline(view, group) or (is_lost and not wants_online(view.intent(group)))
 
 
-def until_data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
+def until_data_adopted(first: ClusterView, done: ChangeResult) -> WaitCondition:
     """Return a wait condition that is met when the chosen node has adopted the database and owns the group.
 
     It fails if the node's replica reports a new error.
     """
-    earlier = _problem(first, done.id)
+    earlier = _adoption_error(first, done.id)
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         spec, now = replicated_resource(view, done.id), assignment_of(view, done.id)
         known = view.replication.get(spec.id) if spec is not None else None
-        if known is None or now is None or _problem(view, done.id) not in {"", earlier}:
+        if known is None or now is None or _adoption_error(view, done.id) not in {"", earlier}:
             return "failed"
         is_there = now.phase == "run" and now.owner not in known.record.incomplete
         return "done" if known.record.adoption is None and is_there else "pending"
@@ -117,7 +117,7 @@ def until_data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
     return check
 
 
-def _problem(view: ClusterView, group: str) -> str:
+def _adoption_error(view: ClusterView, group: str) -> str:
     spec = replicated_resource(view, group)
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None or known.record.adoption is None:

@@ -16,22 +16,22 @@ from quorate.model.resources.workload import GroupSpec
 from quorate.model.text.formatting import join_names
 
 
-class RunningOn(LocalValue):
+class RunningProbeResult(LocalValue):
     """The nodes on which a new resource is already running, and the nodes that are up but did not respond."""
 
     found_on: tuple[str, ...] = ()
-    silent: tuple[str, ...] = ()
+    unresponsive: tuple[str, ...] = ()
 
 
 def already_running_problems(
-    view: ClusterView, group: GroupSpec, owners: tuple[int, ...], running_on: RunningOn
+    view: ClusterView, group: GroupSpec, owners: tuple[int, ...], running_on: RunningProbeResult
 ) -> list[Problem]:
     """Return a problem if a new resource already runs on a node other than the one that will start it.
 
     A node that did not respond to the probe is a problem, too. `owners` are the possible owners of the resource.
     """
-    if running_on.silent:
-        return [error("may_run_already", nodes=join_names(running_on.silent))]
+    if running_on.unresponsive:
+        return [error("may_run_already", nodes=join_names(running_on.unresponsive))]
     if not running_on.found_on or running_on.found_on == (_certain_owner(view, group, owners),):
         return []
     return [error("runs_already", where="possible_owners", nodes=join_names(running_on.found_on))]

@@ -10,9 +10,9 @@ import posixpath
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete, with_audit
 from quorate.control.execution.context import Context
-from quorate.control.execution.lookup import find_resource, require
+from quorate.control.execution.lookup import find_or_refuse, find_resource
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -24,7 +24,7 @@ from quorate.model.records import Write
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import CheckpointList, CheckpointView, NewCheckpoint
 
-MAX_CHECKPOINTS: Final = 20
+MAX_CHECKPOINTS_PER_RESOURCE: Final = 20
 _SYSTEM_PATHS: Final = {
     "/", "/bin", "/boot", "/dev", "/etc", "/home", "/lib", "/lib64", "/media", "/mnt", "/opt", "/proc", "/root",
     "/run", "/sbin", "/srv", "/sys", "/usr", "/usr/bin", "/usr/lib", "/usr/local", "/usr/sbin", "/usr/share",
@@ -61,21 +61,21 @@ def add_checkpoint(
 
     The cluster saves it as soon as the resource is online.
     """
-    spec = require(find_resource, view, name)
+    spec = find_or_refuse(find_resource, view, name)
     problems = checkpoint_path_problems(spec.name, [known.path for known in spec.checkpoints], request.path)
     if problems:
         raise Refused(problems)
     made = Checkpoint(id=change_context.id, path=request.path, secret=request.secret)
     changed = replace(spec, checkpoints=(*spec.checkpoints, made))
     change = change_resource_spec(view, changed, warnings=_shared_path_warnings(view, spec, request.path))
-    return audited(change, change_context, "checkpoint", "resource", f"+ {request.path}")
+    return with_audit(change, change_context, "checkpoint", "resource", f"+ {request.path}")
 
 
 def remove_checkpoint(
     view: ClusterView, name: str, path: str, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Remove a checkpoint. The file or directory stays on its node, but its saved content is deleted from the store."""
-    spec = require(find_resource, view, name)
+    spec = find_or_refuse(find_resource, view, name)
     found = next((known for known in spec.checkpoints if path in {known.path, known.id}), None)
     if found is None:
         there = ", ".join(known.path for known in spec.checkpoints) or "none"
@@ -85,12 +85,12 @@ def remove_checkpoint(
     left = tuple(known for known in spec.checkpoints if known is not found)
     deletions = checkpoint_deletions(view, spec.id, [found])
     change = change_resource_spec(view, replace(spec, checkpoints=left), writes=deletions)
-    return audited(change, change_context, "checkpoint", "resource", f"- {found.path}")
+    return with_audit(change, change_context, "checkpoint", "resource", f"- {found.path}")
 
 
 def list_checkpoints(context: Context, name: str) -> CheckpointList:
     """Return the checkpoints of a resource. Raises Refused if there is no such resource."""
-    view, spec = context.view, require(find_resource, context.view, name)
+    view, spec = context.view, find_or_refuse(find_resource, context.view, name)
     found = []
     for known in spec.checkpoints:
         state = view.checkpoints.get((spec.id, known.id))
@@ -108,7 +108,7 @@ def list_checkpoints(context: Context, name: str) -> CheckpointList:
     return CheckpointList(resource=view.resource_name(spec), checkpoints=tuple(found))
 
 
-def checkpoint_problems(view: ClusterView) -> list[Problem]:
+def checkpoint_save_errors(view: ClusterView) -> list[Problem]:
     """Return a problem for each checkpoint whose newest content could not be saved."""
     found = []
     for (resource, own), known in sorted(view.checkpoints.items()):
@@ -116,7 +116,7 @@ def checkpoint_problems(view: ClusterView) -> list[Problem]:
         point = next((p for p in spec.record.checkpoints if p.id == own), None) if spec is not None else None
         if known.record.problem and spec is not None and point is not None:
             name = view.resource_name(spec.record)
-            reason, steps = known.record.problem, _steps_to_save(known.record.needed_limit_kib)
+            reason, steps = known.record.problem, _remedy_for_failed_save(known.record.needed_limit_kib)
             where = f"resource.{name}"
             found.append(
                 error("checkpoint_not_saved", where=where, path=point.path, resource=name, reason=reason, steps=steps)
@@ -124,7 +124,7 @@ def checkpoint_problems(view: ClusterView) -> list[Problem]:
     return found
 
 
-def _steps_to_save(needed_limit_kib: int) -> str:
+def _remedy_for_failed_save(needed_limit_kib: int) -> str:
     if not needed_limit_kib:
         return "solve this problem on the owner of the resource; the files are then saved automatically"
     if needed_limit_kib > MAX_CHECKPOINT_KIB:
@@ -157,18 +157,18 @@ def checkpoint_deletions(view: ClusterView, resource: str, checkpoints: Iterable
 
 def checkpoint_path_problems(resource: str, others: Sequence[str], path: str) -> list[Problem]:
     """Validate the path of a new checkpoint, and return the problems. `others` are the existing checkpoint paths."""
-    problems = path_problems(path)
+    problems = unsuitable_path_problems(path)
     if path in others:
         problems.append(error("checkpoint_exists", where="path", resource=resource, path=path))
-    if len(others) >= MAX_CHECKPOINTS:
-        problems.append(error("checkpoints_too_many", where="path", most=MAX_CHECKPOINTS))
+    if len(others) >= MAX_CHECKPOINTS_PER_RESOURCE:
+        problems.append(error("checkpoints_too_many", where="path", most=MAX_CHECKPOINTS_PER_RESOURCE))
     for other in others:
         if other != path and _overlap(other, path):
             problems.append(error("checkpoint_overlaps", where="path", path=path, other=other))
     return problems
 
 
-def path_problems(path: str) -> list[Problem]:
+def unsuitable_path_problems(path: str) -> list[Problem]:
     """Return a problem if a checkpoint path is malformed, or covers files of the system or of Quorate."""
     if not path.startswith("/") or posixpath.normpath(path) != path or path.startswith("//") or not path.isprintable():
         return [error("checkpoint_path", where="path", path=quoted(path))]

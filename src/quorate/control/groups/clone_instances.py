@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.placement.choose import placement_violation
@@ -64,10 +64,10 @@ def _change(
     change = Transaction(
         guards, (put(keys.INTENT_GROUP + group.id, intent),), ChangeResult(id=instance, name=view.group_name(instance))
     )
-    return audited(change, context, verb, "group")
+    return with_audit(change, context, verb, "group")
 
 
-def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
+def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
     """Refuse to stop a cloned group that running groups depend on: return the problem, or an empty list.
 
     `name` is the group or resource to stop, for the message.

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from uuid import UUID, uuid5
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_resource, guard_intent
-from quorate.control.execution.node_values import with_known_nodes, with_node_names
+from quorate.control.execution.node_values import with_canonical_node_names, with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.secret_values import decrypt_for_copy
+from quorate.control.execution.secret_values import decrypt_resource_secrets
 from quorate.control.groups.checkpoints import add_checkpoint
 from quorate.control.groups.resource_definition import create_resource
 from quorate.core.view.cluster_view import ClusterView
@@ -45,7 +45,9 @@ def copy_resource(
         raise Refused(problems)
     target = group.id if group is not None else spec.group
     members = view.resources_of.get(spec.group, {})
-    copied_providers = _providers_first(spec, members) if request.with_dependencies or target != spec.group else []
+    copied_providers = (
+        _dependencies_in_order(spec, members) if request.with_dependencies or target != spec.group else []
+    )
     problems += _name_problems(request, copied_providers)
     made = {one.id: str(uuid5(UUID(change_context.id), one.id)) for one in copied_providers} | {
         spec.id: change_context.id
@@ -56,7 +58,7 @@ def copy_resource(
     for one in (*copied_providers, spec):
         usual = f"{request.name}-{one.name}" if one.name.casefold() in taken else one.name
         new_name = request.name if one is spec else request.names.get(one.name, usual)
-        given = _canonical(change_context.types, spec, request.properties) if one is spec else {}
+        given = _with_canonical_names(change_context.types, spec, request.properties) if one is spec else {}
         resource_context = replace(change_context, id=made[one.id])
         try:
             change = create_resource(
@@ -66,7 +68,7 @@ def copy_resource(
                     one,
                     new_name,
                     target,
-                    {**decrypt_for_copy(view, one, change_context), **given},
+                    {**decrypt_resource_secrets(view, one, change_context), **given},
                     made,
                     spec.group,
                 ),
@@ -91,17 +93,19 @@ def copy_resource(
     shown = combined.view.resource_name(combined.view.resources[change_context.id].record)
     change = combined.build(ChangeResult(id=change_context.id, name=shown, warnings=tuple(dict.fromkeys(warnings))))
     with_it = f", with {', '.join(one.name for one in copied_providers)}" if copied_providers else ""
-    return audited(change, change_context, "copy", "resource", f"of {combined.view.resource_name(spec)}{with_it}")
+    return with_audit(change, change_context, "copy", "resource", f"of {combined.view.resource_name(spec)}{with_it}")
 
 
-def _canonical(types: TypeCatalogue, spec: ResourceSpec, given: dict[str, PropertyValue]) -> dict[str, PropertyValue]:
+def _with_canonical_names(
+    types: TypeCatalogue, spec: ResourceSpec, given: dict[str, PropertyValue]
+) -> dict[str, PropertyValue]:
     """Return the properties under their canonical names, so that they override those of the original."""
     manifest = types.find(spec.type)
     given = parse_private_properties(manifest, given) if manifest is not None else given
     return {manifest.key_of(name) if manifest is not None else name: value for name, value in given.items()}
 
 
-def _providers_first(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
+def _dependencies_in_order(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
     found: dict[str, ResourceSpec] = {}
 
     def visit(one: ResourceSpec) -> None:
@@ -139,7 +143,7 @@ def _new_resource(
         name=new_name,
         group=target,
         type=one.type,
-        properties=with_node_names(view, one.properties) | with_known_nodes(view, given, []),
+        properties=with_node_names(view, one.properties) | with_canonical_node_names(view, given, []),
         secrets=tuple(one.secrets),
         common=values_of(one, tuple(d for d in RESOURCE_PROPERTIES if d.name != "managed_by")),
         depends_on=format_dependency(tuple(tuple(part) for part in kept if part)),

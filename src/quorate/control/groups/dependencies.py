@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import unknown_name_error
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error, limited_problems
 from quorate.model.resources.dependency import Expression, find_cycle, format_dependency, parse_dependency, providers
@@ -34,7 +34,7 @@ def resolve_dependency(
         if elsewhere is not None:
             return error("dependency_in_other_group", where="depends_on", resource=view.resource_name(elsewhere))
         names = [member.name for member in members.values() if member.id != resource]
-        return unknown_name("resource", entry, names, "depends_on")
+        return unknown_name_error("resource", entry, names, "depends_on")
 
     problems += limited_problems([entry for entry in providers(written) if entry.casefold() not in by_name], describe)
     return tuple(tuple(by_name[e.casefold()] for e in part if e.casefold() in by_name) for part in written)
@@ -56,7 +56,7 @@ def resolve_start_order(
     known = [member.name for member in members]
     problems += limited_problems(
         [entry for entry in names if entry.casefold() not in by_name],
-        lambda entry: unknown_name("resource", entry, known, "starts_after"),
+        lambda entry: unknown_name_error("resource", entry, known, "starts_after"),
     )
     return tuple(dict.fromkeys(by_name[entry.casefold()] for entry in names if entry.casefold() in by_name))
 

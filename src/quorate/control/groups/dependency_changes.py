@@ -7,8 +7,8 @@ expression.
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.group_state import resource_status, shown_status
-from quorate.control.execution.lookup import find_group, find_resource, require
+from quorate.control.execution.group_state import display_status, resource_status
+from quorate.control.execution.lookup import find_group, find_or_refuse, find_resource
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.groups.resource_definition import change_resource
 from quorate.core.explain.impact import impact_of
@@ -52,7 +52,7 @@ def remove_dependency(
     return change_resource(view, spec.id, ResourceChange(depends_on=format_dependency(left)), change_context)
 
 
-def can_depend(view: ClusterView, name: str, on: str, change_context: ChangeContext) -> DependencyResponse:
+def check_new_dependency(view: ClusterView, name: str, on: str, change_context: ChangeContext) -> DependencyResponse:
     """Check whether a dependency could be added now, without adding it. Raises Refused if a name is unknown."""
     spec, other = _both(view, name, on)
     try:
@@ -66,22 +66,22 @@ def can_depend(view: ClusterView, name: str, on: str, change_context: ChangeCont
 
 def show_dependencies(context: ReadContext, name: str) -> DependencyView:
     """Return the direct dependencies of a resource in both directions. Raises Refused if there is no such resource."""
-    return _view(context.view, require(find_resource, context.view, name))
+    return _view(context.view, find_or_refuse(find_resource, context.view, name))
 
 
 def group_dependencies(context: ReadContext, name: str) -> GroupDependencies:
     """Return the dependencies of every resource of a group. Raises Refused if there is no such group."""
-    view, spec = context.view, require(find_group, context.view, name)
+    view, spec = context.view, find_or_refuse(find_group, context.view, name)
     members = sorted(view.resources_of.get(spec.id, {}).values(), key=lambda member: member.name.casefold())
     return GroupDependencies(group=spec.name, resources=tuple(_view(view, member) for member in members))
 
 
-def show_impact(context: ReadContext, name: str) -> ImpactView:
+def show_offline_impact(context: ReadContext, name: str) -> ImpactView:
     """Return which resources would go offline if this resource went offline.
 
     Raises Refused if there is no such resource.
     """
-    view, spec = context.view, require(find_resource, context.view, name)
+    view, spec = context.view, find_or_refuse(find_resource, context.view, name)
     members = view.resources_of.get(spec.group, {})
     online = frozenset(own for own, member in members.items() if resource_status(view, member).state == "online")
     assumed = spec.id not in online
@@ -125,5 +125,5 @@ def _view(view: ClusterView, spec: ResourceSpec) -> DependencyView:
         provides_for=tuple(sorted(users, key=str.casefold)),
         starts_after=tuple(sorted((title(own) for own in spec.starts_after), key=str.casefold)),
         parts=tuple(tuple(title(own) for own in part) for part in spec.depends_on),
-        state=shown_state(shown_status(view, spec).working_state),
+        state=shown_state(display_status(view, spec).working_state),
     )

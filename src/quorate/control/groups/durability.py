@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from quorate.control.execution.group_state import assignment_of
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import unknown_name_error
 from quorate.core.explain.commits import missing_standbys
 from quorate.core.placement.replicas import durability_policy_of, is_primary_running, possible_nodes, replica_nodes
 from quorate.core.view.cluster_view import ClusterView
@@ -21,10 +21,10 @@ NODE_LIST_PROPERTIES: Final = ("asynchronous_nodes", "never_primary_nodes")
 _COMMIT_DEFAULTS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
 """The properties that say which replicas a commit waits for, with their defaults."""
 _DEFAULTS: Final = {**_COMMIT_DEFAULTS, "never_primary_nodes": ()}
-_DECIDING: Final = (*_DEFAULTS, "standbys", "possible_owners")
+_DURABILITY_FIELDS: Final = (*_DEFAULTS, "standbys", "possible_owners")
 
 
-def unsatisfiable_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+def durability_conflicts(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
     """Return the problems with a resource's synchronous replication settings that no set of nodes could satisfy."""
     if not manifest.is_replicated:
         return []
@@ -61,16 +61,16 @@ def durability_problems(
     view: ClusterView, manifest: Manifest, before: ResourceSpec | None, spec: ResourceSpec
 ) -> list[Problem]:
     """Validate a resource's synchronous replication settings against the cluster's nodes. Return the problems."""
-    if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DECIDING):
+    if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DURABILITY_FIELDS):
         return []
-    problems = unsatisfiable_problems(manifest, spec)
+    problems = durability_conflicts(manifest, spec)
     if not manifest.is_replicated:
         return problems
     names = [known.record.name for known in view.nodes.values()]
     for field in NODE_LIST_PROPERTIES:
         accepted = {name.casefold() for name in (*names, *getattr(before, field, ()))}  # also of evicted nodes
         unknown = (name for name in getattr(spec, field) if name.casefold() not in accepted)
-        problems += [unknown_name("node", name, names, f"common.{field}") for name in unknown]
+        problems += [unknown_name_error("node", name, names, f"common.{field}") for name in unknown]
     return problems or list(_node_problems(view, before, spec))
 
 
@@ -92,7 +92,7 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
         yield warning("commits_will_wait", where="common.required_standbys", group=group)
 
 
-def with_renamed_node(view: ClusterView, previous: str, name: str) -> Iterator[ResourceSpec]:
+def specs_after_node_rename(view: ClusterView, previous: str, name: str) -> Iterator[ResourceSpec]:
     """Yield the updated spec of each resource that refers to a renamed node."""
     for known in view.resources.values():
         lists: dict[str, Any] = {

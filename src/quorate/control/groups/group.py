@@ -8,26 +8,34 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
 from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of_group
 from quorate.control.execution.lookup import (
     find_group,
     find_nodes,
+    find_or_refuse,
     guard_group,
     guard_intent,
     parse_instance_name,
-    require,
 )
-from quorate.control.execution.names import name_problems, name_taken, rename_index_entry, unknown_name
+from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error, update_name_index
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.clone_instances import clone_needed_problems, start_instance, stop_instance
+from quorate.control.groups.clone_instances import clone_dependent_problems, start_instance, stop_instance
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.placement_warnings import placement_warnings
 from quorate.control.groups.requirements import (
     deletion_guards,
     deletion_problems,
     group_locked_problems,
-    online_problems,
+    resource_start_problems,
 )
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.failover.failed_check import failed_check_on
@@ -52,7 +60,7 @@ from quorate.model.text.formatting import readable
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 
-REPORTED_ELSEWHERE: Final = EVACUATION_CODES | INSTANCE_CODES | {"node_in_maintenance"}
+IGNORED_OWNER_REASON_CODES: Final = EVACUATION_CODES | INSTANCE_CODES | {"node_in_maintenance"}
 """Codes of placement obstacles that do not make `owner_problems` refuse to start a group.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
@@ -64,11 +72,11 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
     """Create a group that has no resources yet and is offline."""
     problems = name_problems(request.name, "name")
     if view.find(view.groups, request.name) is not None:
-        problems.append(name_taken("group", request.name, "name"))
+        problems.append(name_in_use_error("group", request.name, "name"))
     preferred = find_nodes(view, request.preferred_owners, problems, "preferred_owners")
     values, faults = parse_common(GROUP, request.properties, "properties")
     problems += faults
-    fields = _fields(view, values, problems)
+    fields = _to_spec_fields(view, values, problems)
     if preferred and "preferred_owners" in values:
         problems.append(error("property_given_twice", where="preferred_owners", property="preferred_owners"))
     if request.failback:
@@ -87,7 +95,7 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
         writes=(put(keys.SPEC_GROUP + spec.id, spec), Put(name_key, spec.id.encode())),
         result=ChangeResult(id=spec.id, name=spec.name, warnings=placement_warnings(view, spec)),
     )
-    return audited(change, change_context, "create", "group")
+    return with_audit(change, change_context, "create", "group")
 
 
 def change_group(
@@ -98,7 +106,7 @@ def change_group(
     spec = find_group(view, name, problems)
     values, faults = parse_common(GROUP, request.properties, "properties")
     problems += faults
-    fields = _fields(view, values, problems)
+    fields = _to_spec_fields(view, values, problems)
     if spec is None or problems:
         raise Refused(problems)
     changed = replace(spec, **fields)
@@ -117,15 +125,15 @@ def change_group(
         result=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
     )
     detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
-    return audited(change, change_context, "set", "group", detail)
+    return with_audit(change, change_context, "set", "group", detail)
 
 
-def _fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: list[Problem]) -> dict[str, Any]:
+def _to_spec_fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: list[Problem]) -> dict[str, Any]:
     """Convert properties to `GroupSpec` fields, resolving node names to numbers. Return {} on any problem."""
     if isinstance(needed := values.get("needs_checks"), list):
         known = [one.record.name for one in view.checks.values()]
         unknown = (str(name) for name in needed if str(name).casefold() not in view.checks)
-        problems += [unknown_name("check", name, known, "properties.needs_checks") for name in unknown]
+        problems += [unknown_name_error("check", name, known, "properties.needs_checks") for name in unknown]
     nodes = values.get("preferred_owners", [])
     if isinstance(nodes, list) and all(isinstance(node, str) for node in nodes):
         found = find_nodes(view, map(str, nodes), problems, "properties.preferred_owners")
@@ -145,7 +153,7 @@ def delete_group(
 ) -> Transaction[ChangeResult]:
     """Delete a group that is offline and has no resources. With `with_resources`, delete its resources, too."""
     problems: list[Problem] = []
-    spec = require(find_group, view, name)
+    spec = find_or_refuse(find_group, view, name)
     members = view.resources_of.get(spec.id, {})
     if not is_group_offline(view, spec.id):
         state = readable(state_of_group(view, spec.id))
@@ -182,7 +190,7 @@ def delete_group(
             smaller_sets.append(put(key, replace(known_set.record, groups=tuple(g for g in groups if g != spec.id))))
     writes = (*(delete(key) for key in deleted_keys), *saved, *smaller_sets)
     change = Transaction(tuple(guards), writes, ChangeResult(id=spec.id, name=spec.name))
-    return audited(change, change_context, "delete", "group")
+    return with_audit(change, change_context, "delete", "group")
 
 
 def start_group(
@@ -202,12 +210,12 @@ def start_group(
     With `accept_loss`, it continues without its missing replicas.
     """
     instance = parse_instance_name(view, name)
-    spec = instance[0] if instance is not None else require(find_group, view, name)
+    spec = instance[0] if instance is not None else find_or_refuse(find_group, view, name)
     move = _move_to_other_node(view, spec, change_context) if on_current_owner else None
     problems = owner_problems(view, spec) if on_current_owner and move is None else []
     problems += maintenance_problems(view, spec, change_context.at_s)
     for resource in view.resources_of.get(spec.id, {}).values():
-        problems += online_problems(view, resource, change_context.types)
+        problems += resource_start_problems(view, resource, change_context.types)
     problems += [] if ignore_locked else group_locked_problems(view, spec.id)
     loss = _accepted_loss(view, spec, change_context, problems) if accept_loss else view.intent(spec.id).accepted_loss
     if has_errors(problems):
@@ -270,7 +278,7 @@ def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it
     found = _owner_violation(view, spec, assignment.owner)
-    if found is None or found.code in REPORTED_ELSEWHERE:
+    if found is None or found.code in IGNORED_OWNER_REASON_CODES:
         return []
     node, reason = node_name(view, assignment.owner), format_reason(view, found)
     return [error("owner_cannot", where="group", group=spec.name, node=node, reason=reason)]
@@ -285,12 +293,12 @@ def stop_group(
     """
     if (instance := parse_instance_name(view, name)) is not None:
         return stop_instance(view, *instance, change_context)
-    spec = require(find_group, view, name)
+    spec = find_or_refuse(find_group, view, name)
     intent = view.intent(spec.id)
     if not wants_online(intent) and intent.move is None:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = [] if ignore_locked else group_locked_problems(view, spec.id)
-    problems += [] if force else clone_needed_problems(view, spec, spec.name)
+    problems += [] if force else clone_dependent_problems(view, spec, spec.name)
     if problems:
         raise Refused(problems)
     wanted = replace(intent, persistent_state=False, own_states={}, stopped_on=(), move=None, resource_maintenance={})
@@ -306,12 +314,12 @@ def rename_group(
     problems += name_problems(request.name, "name")
     holder = view.find(view.groups, request.name)
     if spec is not None and holder is not None and holder.id != spec.id:
-        problems.append(name_taken("group", request.name, "name"))
+        problems.append(name_in_use_error("group", request.name, "name"))
     if spec is None or problems:
         raise Refused(problems)
     if request.name == spec.name:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    guards, writes = rename_index_entry("group", spec.id, spec.name, request.name)
+    guards, writes = update_name_index("group", spec.id, spec.name, request.name)
 
     def renamed(given: str) -> str:
         return request.name if given.casefold() == spec.name.casefold() else given
@@ -339,7 +347,7 @@ def rename_group(
         ),
         ChangeResult(id=spec.id, name=request.name),
     )
-    return audited(change, change_context, "rename", "group", f"it was {spec.name}")
+    return with_audit(change, change_context, "rename", "group", f"it was {spec.name}")
 
 
 def _accepted_loss(

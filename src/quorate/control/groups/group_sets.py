@@ -8,9 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
-from quorate.control.execution.lookup import find_each, find_group, guard_group, require
-from quorate.control.execution.names import name_problems, name_taken, unknown_name
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
+from quorate.control.execution.lookup import find_each, find_group, find_or_refuse, guard_group
+from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.view.cluster_view import ClusterView
@@ -31,7 +39,7 @@ def _set_view(context: ReadContext, spec: GroupSetSpec) -> GroupSetView:
         id=spec.id,
         name=spec.name,
         groups=tuple(view.groups[group].record.name for group in spec.groups if group in view.groups),
-        depends_on=format_dependency(spec.depends_on, lambda entry: provider_name(view, entry)),
+        depends_on=format_dependency(spec.depends_on, lambda entry: group_or_set_name(view, entry)),
         is_global=spec.is_global,
         startup_setting=spec.startup_setting,
         startup_count=spec.startup_count,
@@ -42,37 +50,41 @@ def _set_view(context: ReadContext, spec: GroupSetSpec) -> GroupSetView:
     )
 
 
-def list_sets(context: ReadContext) -> GroupSetList:
+def list_group_sets(context: ReadContext) -> GroupSetList:
     """Return all group sets, sorted by name."""
     specs = sorted((known.record for known in context.view.sets.values()), key=lambda one: one.name.casefold())
     return GroupSetList(sets=tuple(_set_view(context, spec) for spec in specs))
 
 
-def show_set(context: ReadContext, name: str) -> GroupSetView:
+def show_group_set(context: ReadContext, name: str) -> GroupSetView:
     """Return one group set. Raises Refused if there is no such group set."""
-    return _set_view(context, require(find_set, context.view, name))
+    return _set_view(context, find_or_refuse(find_group_set, context.view, name))
 
 
-def provider_name(view: ClusterView, entry: str) -> str:
+def group_or_set_name(view: ClusterView, entry: str) -> str:
     """Return the name of the group or group set with this id, or the id itself if there is none."""
     found = view.sets.get(entry) or view.groups.get(entry)
     return found.record.name if found is not None else entry
 
 
-def find_set(view: ClusterView, name: str, problems: list[Problem], where: str = "set") -> GroupSetSpec | None:
+def find_group_set(view: ClusterView, name: str, problems: list[Problem], where: str = "set") -> GroupSetSpec | None:
     """Return the group set with this name or id."""
     found = view.sets.get(name)
     spec = found.record if found else view.find(view.sets, name)
     if spec is None:
-        problems.append(unknown_name("group set", name, [known.record.name for known in view.sets.values()], where))
+        problems.append(
+            unknown_name_error("group set", name, [known.record.name for known in view.sets.values()], where)
+        )
     return spec
 
 
-def create_set(view: ClusterView, request: GroupSetRequest, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def create_group_set(
+    view: ClusterView, request: GroupSetRequest, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Create a group set from the given groups and settings."""
     problems = name_problems(request.name, "name")
     if view.find(view.sets, request.name) is not None:
-        problems.append(name_taken("group set", request.name, "name"))
+        problems.append(name_in_use_error("group set", request.name, "name"))
     spec = _apply_request(view, GroupSetSpec(id=change_context.id, name=request.name), request, problems)
     if problems:
         raise Refused(problems)
@@ -82,14 +94,14 @@ def create_set(view: ClusterView, request: GroupSetRequest, change_context: Chan
         (put(key, spec), Put(name_key, spec.id.encode())),
         ChangeResult(id=spec.id, name=spec.name),
     )
-    return audited(change, change_context, "create", "set")
+    return with_audit(change, change_context, "create", "set")
 
 
-def change_set(
+def change_group_set(
     view: ClusterView, name: str, request: GroupSetRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Change the given fields of a group set. The name of a group set never changes."""
-    spec = require(find_set, view, name)
+    spec = find_or_refuse(find_group_set, view, name)
     problems: list[Problem] = []
     changed = _apply_request(view, spec, request, problems)
     if problems:
@@ -106,24 +118,24 @@ def _write_set(
     change = Transaction(
         (guard(key, view.sets[spec.id]),), (put(key, changed),), ChangeResult(id=spec.id, name=spec.name)
     )
-    return audited(change, change_context, "set", "set")
+    return with_audit(change, change_context, "set", "set")
 
 
-def change_set_properties(
+def change_group_set_properties(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Set common properties of a group set."""
     problems: list[Problem] = []
-    spec = find_set(view, name, problems)
+    spec = find_group_set(view, name, problems)
     values, faults = parse_common(SET, request.properties, "properties")
     if spec is None or problems + faults:
         raise Refused([*problems, *faults])
     return _write_set(view, spec, replace(spec, **fields_of(SET, values)), change_context)
 
 
-def delete_set(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def delete_group_set(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Delete a group set that no group and no other group set waits for. The groups of the set remain."""
-    spec = require(find_set, view, name)
+    spec = find_or_refuse(find_group_set, view, name)
     waiting = [
         known.record.name
         for table in (view.sets, view.groups)
@@ -138,7 +150,7 @@ def delete_set(view: ClusterView, name: str, change_context: ChangeContext) -> T
         (delete(key), delete(keys.name("set", spec.name))),
         ChangeResult(id=spec.id, name=spec.name),
     )
-    return audited(change, change_context, "delete", "set")
+    return with_audit(change, change_context, "delete", "set")
 
 
 def set_group_dependency(
@@ -149,7 +161,7 @@ def set_group_dependency(
     spec = find_group(view, name, problems)
     known = {k.record.name.casefold(): k.record.id for k in view.stored_groups.values()}
     known |= {k.record.name.casefold(): k.record.id for k in view.sets.values()}
-    expression = _expression(request.depends_on, known, problems)
+    expression = _resolve_expression(request.depends_on, known, problems)
     problems += _core_group_problems(view, providers(expression), "depends_on")
     if spec is not None and spec.id == CORE_GROUP and expression:
         problems.append(error("core_group_waits", where="depends_on", group=spec.name))
@@ -162,7 +174,7 @@ def set_group_dependency(
     key = keys.SPEC_GROUP + spec.id
     written = (put(key, replace(spec, depends_on=expression)),)
     change = Transaction((guard_group(view, spec.id),), written, ChangeResult(id=spec.id, name=spec.name))
-    return audited(change, change_context, "set-dependency", "group")
+    return with_audit(change, change_context, "set-dependency", "group")
 
 
 def _apply_request(
@@ -182,7 +194,7 @@ def _apply_request(
                 problems.append(error("group_in_other_set", where="groups", group=name, set=other.name))
     if request.depends_on is not None:
         known = {k.record.name.casefold(): k.record.id for k in view.sets.values()} | {spec.name.casefold(): spec.id}
-        expression = _expression(request.depends_on, known, problems)
+        expression = _resolve_expression(request.depends_on, known, problems)
     problems += group_cycle_problems(view, {spec.id: expression}, {spec.id: groups})
     if faults:
         return spec
@@ -196,11 +208,11 @@ def _core_group_problems(view: ClusterView, groups: Iterable[str], where: str) -
     return [error("core_group_awaited", where=where, group=view.groups[CORE_GROUP].record.name)]
 
 
-def _expression(text: str, known: dict[str, str], problems: list[Problem]) -> Expression:
+def _resolve_expression(text: str, known: dict[str, str], problems: list[Problem]) -> Expression:
     written, faults = parse_dependency(text)
     problems += faults
     unknown = [entry for entry in providers(written) if entry.casefold() not in known]
-    problems += limited_problems(unknown, lambda entry: unknown_name("group or set", entry, known, "depends_on"))
+    problems += limited_problems(unknown, lambda entry: unknown_name_error("group or set", entry, known, "depends_on"))
     return tuple(tuple(known[e.casefold()] for e in part if e.casefold() in known) for part in written)
 
 
@@ -222,5 +234,5 @@ def group_cycle_problems(
     cycle = find_cycle(edges)
     if not cycle:
         return []
-    path = " → ".join(provider_name(view, entry) for entry in cycle)
+    path = " → ".join(group_or_set_name(view, entry) for entry in cycle)
     return [error("circular_dependency", where="depends_on", path=path)]

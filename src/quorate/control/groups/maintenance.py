@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.writes import change_group_intent, change_node_intent
-from quorate.control.local_time import format_moment
+from quorate.control.local_time import format_local_time
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
@@ -25,14 +25,14 @@ from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import GroupSpec
 from quorate.schema.groups import MaintenanceRequest
 
-MAX_MAINTENANCE_S = 366 * 86_400
+MAX_MAINTENANCE_DURATION_S = 366 * 86_400
 
 
 def set_group_maintenance(
     view: ClusterView, name: str, request: MaintenanceRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of a group."""
-    problems = request_problems(request, change_context)
+    problems = validate_maintenance_request(request, change_context)
     spec = find_group(view, name, problems)
     if spec is None or problems:
         raise Refused(problems)
@@ -48,7 +48,7 @@ def set_node_maintenance(
     view: ClusterView, name: str, request: MaintenanceRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of a node."""
-    problems = request_problems(request, change_context)
+    problems = validate_maintenance_request(request, change_context)
     node = find_node(view, name, problems)
     if node is None or problems:
         raise Refused(problems)
@@ -64,7 +64,7 @@ def set_cluster_maintenance(
     view: ClusterView, request: MaintenanceRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of the whole cluster."""
-    problems, known = request_problems(request, change_context), view.cluster_intent
+    problems, known = validate_maintenance_request(request, change_context), view.cluster_intent
     if problems or view.cluster is None:
         raise Refused(problems)
     intent, wanted = known.record if known is not None else ClusterIntent(), _maintenance(request, change_context)
@@ -74,7 +74,7 @@ def set_cluster_maintenance(
         return no_change(done)
     guards = (guard(keys.INTENT_CLUSTER, known),)
     change = Transaction(guards, (put(keys.INTENT_CLUSTER, replace(intent, maintenance=wanted)),), done)
-    return audited(change, change_context, maintenance_verb(request), "cluster")
+    return with_audit(change, change_context, maintenance_verb(request), "cluster")
 
 
 def _maintenance(request: MaintenanceRequest, change_context: ChangeContext) -> Maintenance | None:
@@ -88,11 +88,13 @@ def _maintenance(request: MaintenanceRequest, change_context: ChangeContext) -> 
     )
 
 
-def request_problems(request: MaintenanceRequest, change_context: ChangeContext) -> list[Problem]:
+def validate_maintenance_request(request: MaintenanceRequest, change_context: ChangeContext) -> list[Problem]:
     """Validate a maintenance request for any kind of object, and return the problems."""
     problems: list[Problem] = []
-    if not 0 <= request.for_s <= MAX_MAINTENANCE_S:
-        problems.append(error("maintenance_duration", where="for_s", seconds=request.for_s, most=MAX_MAINTENANCE_S))
+    if not 0 <= request.for_s <= MAX_MAINTENANCE_DURATION_S:
+        problems.append(
+            error("maintenance_duration", where="for_s", seconds=request.for_s, most=MAX_MAINTENANCE_DURATION_S)
+        )
     if request.on and not change_context.reason:
         problems.append(error("maintenance_without_reason"))
     return problems
@@ -108,9 +110,9 @@ def maintenance_end_s(request: MaintenanceRequest, change_context: ChangeContext
     return change_context.at_s + request.for_s if request.for_s else 0.0
 
 
-def format_since(view: ClusterView, wall_s: float, maintenance: Maintenance) -> str:
+def format_maintenance_start(view: ClusterView, wall_s: float, maintenance: Maintenance) -> str:
     """Format the time at which the maintenance started."""
-    return maintenance.since and format_moment(view, wall_s, datetime.fromisoformat(maintenance.since).timestamp())
+    return maintenance.since and format_local_time(view, wall_s, datetime.fromisoformat(maintenance.since).timestamp())
 
 
 def maintenance_problems(view: ClusterView, spec: GroupSpec, wall_s: float) -> list[Problem]:
@@ -124,7 +126,7 @@ def maintenance_problems(view: ClusterView, spec: GroupSpec, wall_s: float) -> l
     if covered is None:
         return []
     kind, one = covered
-    since, author, reason = format_since(view, wall_s, one), one.author, one.reason
+    since, author, reason = format_maintenance_start(view, wall_s, one), one.author, one.reason
     if kind == "cluster":
         return [error("cluster_in_maintenance", where="group", since=since, author=author, reason=reason)]
     name = spec.name if kind == "group" else node_name(view, owner)
@@ -155,7 +157,7 @@ def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
             where=kind,
             kind=kind,
             name=name,
-            since=format_since(view, wall_s, one),
+            since=format_maintenance_start(view, wall_s, one),
             author=one.author,
             reason=one.reason,
         )
@@ -165,5 +167,5 @@ def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
     whole = view.cluster_intent.record.maintenance if view.cluster_intent is not None else None
     if whole is None or whole.has_ended(wall_s):
         return warnings
-    since, author, reason = format_since(view, wall_s, whole), whole.author, whole.reason
+    since, author, reason = format_maintenance_start(view, wall_s, whole), whole.author, whole.reason
     return [warning("cluster_in_maintenance", where="cluster", since=since, author=author, reason=reason), *warnings]

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.group_state import assignment_of
-from quorate.control.execution.lookup import find_group, find_node, require
+from quorate.control.execution.lookup import find_group, find_node, find_or_refuse
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import group_locked_problems
 from quorate.control.groups.writes import change_group_intent
@@ -93,11 +93,11 @@ def move_group(
         left=assignment.owner if assignment is not None else 0,
         detail=detail,
     )
-    warnings = tuple(_database_warnings(view, spec, move.to, change_context))
+    warnings = tuple(_switchover_warnings(view, spec, move.to, change_context))
     return replace(change, result=replace(change.result, warnings=warnings))
 
 
-def _database_warnings(
+def _switchover_warnings(
     view: ClusterView, group: GroupSpec, to: int, change_context: ChangeContext
 ) -> Iterator[Problem]:
     """Warn if the primary reports a problem, or if commits would block after the switchover."""
@@ -121,7 +121,7 @@ def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> 
 
     A queued move is deleted (behaviours 03 §10.3). If the move has started, the group returns to its previous node.
     """
-    spec = require(find_group, view, name)
+    spec = find_or_refuse(find_group, view, name)
     intent, assignment = view.intent(spec.id), assignment_of(view, spec.id)
     under_way = assignment is not None and assignment.phase == "stop" and assignment.cause == "moved"
     if intent.move is None and not under_way:

@@ -6,12 +6,12 @@ be offline, because running ones would be stopped in the new group.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
-from quorate.control.execution.group_state import assignment_of, is_acknowledged, resource_status
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.group_state import assignment_of, is_intent_acknowledged, resource_status
 from quorate.control.execution.lookup import find_group, find_resource, guard_group, guard_intent
-from quorate.control.execution.names import name_taken
+from quorate.control.execution.names import name_in_use_error
 from quorate.control.groups.requirements import singleton_problems
-from quorate.control.groups.resource_maintenance import without_maintenance
+from quorate.control.groups.resource_maintenance import maintenance_except
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -58,7 +58,7 @@ def move_to_group(
     for member in moving:
         problems += _not_offline_problems(view, member)
         if holder := view.find_resource(target.id, member.name):
-            problems.append(name_taken("resource", view.full_name(holder), "group"))
+            problems.append(name_in_use_error("resource", view.full_name(holder), "group"))
         manifest = change_context.types.find(member.type)
         problems += singleton_problems(view, target.id, manifest, without=member.id) if manifest is not None else []
     if problems:
@@ -76,7 +76,7 @@ def move_to_group(
             source_intent,
             own_states=own,
             fail=fail,
-            resource_maintenance=without_maintenance(source_intent, *moved_ids),
+            resource_maintenance=maintenance_except(source_intent, *moved_ids),
         )
         writes.append(put(keys.INTENT_GROUP + source.id, rest))
     if target_intent.persistent_state:
@@ -88,7 +88,9 @@ def move_to_group(
     names = ", ".join(member.name for member in moving)
     done = ChangeResult(id=spec.id, name=view.resource_name(replace(spec, group=target.id)))
     change = Transaction(tuple({one.key: one for one in guards}.values()), tuple(writes), done)
-    return audited(change, change_context, "move-to-group", "resource", f"from {source.name} to {target.name}: {names}")
+    return with_audit(
+        change, change_context, "move-to-group", "resource", f"from {source.name} to {target.name}: {names}"
+    )
 
 
 def _owner_problems(view: ClusterView, source: GroupSpec, target: GroupSpec) -> list[Problem]:
@@ -127,7 +129,7 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
     if (
         not should_be_online(member, view.intent(member.group))
         and state in STOPPED_STATES
-        and is_acknowledged(view, member.group)
+        and is_intent_acknowledged(view, member.group)
     ):
         return []
     wanted = "online" if should_be_online(member, view.intent(member.group)) else "offline"

@@ -39,7 +39,7 @@ def _source_warnings(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     return [warning("group_without_replicas", where=where, group=name, similar=similar_name(name, names))]
 
 
-def placement_rule_warnings(view: ClusterView) -> list[Problem]:
+def violated_placement_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning for each group that runs on a node in violation of its placement constraints.
 
     This can happen if constraints or nodes change while the group runs.

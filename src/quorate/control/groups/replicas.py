@@ -9,7 +9,7 @@ from __future__ import annotations
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.lookup import find_group, find_node
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.explain.commits import eligible_standbys, remaining_standbys
 from quorate.core.explain.remedies import steps_to_bring_node_up
@@ -52,7 +52,7 @@ def _request(
         raise Refused([error("nothing_replicated", where="group", group=group.name)])
     if assignment is None or not is_primary_running(view, spec):
         raise Refused([error("primary_not_running", where="group", group=group.name)])
-    replica = _described(view, group.id, node.node)
+    replica = _replica_description(view, group.id, node.node)
     if replica is None:
         raise Refused([error("node_without_replica", where="node", group=group.name, node=node.name)])
     if replica.role == "primary":
@@ -82,7 +82,7 @@ def _request(
     return replace(change, result=replace(change.result, warnings=tuple(problems)))
 
 
-def _described(view: ClusterView, group: str, node: int) -> ReplicaDescription | None:
+def _replica_description(view: ClusterView, group: str, node: int) -> ReplicaDescription | None:
     found = describe_replicas(view, group)
     return next((one for one in found.replicas if one.node == node_name(view, node)), None) if found else None
 
@@ -103,20 +103,20 @@ def _unavailable_problem(
     return error("replica_gets_copy", where="node", group=group.name, node=replica.node)
 
 
-def requested_node(view: ClusterView, done: ChangeResult) -> int:
+def replica_request_node(view: ClusterView, done: ChangeResult) -> int:
     """Return the number of the node whose replica the change `done` restarts or rebuilds, or 0 if there is none."""
     requests = view.intent(done.id).replica_requests
     return next((node for node, request in requests.items() if request.id == done.operation), 0)
 
 
-def until_replica_recovered(_: ClusterView, done: ChangeResult) -> Condition:
+def until_replica_recovered(_: ClusterView, done: ChangeResult) -> WaitCondition:
     """Return a wait condition that is met when a restarted or rebuilt replica follows the primary again."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         requests, assignment = view.intent(done.id).replica_requests, assignment_of(view, done.id)
-        node, spec = requested_node(view, done), replicated_resource(view, done.id)
+        node, spec = replica_request_node(view, done), replicated_resource(view, done.id)
         status = replica_statuses(view, spec.id).get(node) if spec is not None else None
-        replica = _described(view, done.id, node)
+        replica = _replica_description(view, done.id, node)
         if status is None or assignment is None or replica is None:
             return "failed"
         if status.request != done.operation:
@@ -132,8 +132,8 @@ def until_replica_recovered(_: ClusterView, done: ChangeResult) -> Condition:
 
 def replica_request_problem(view: ClusterView, done: ChangeResult, wall_s: float) -> Problem:
     """Explain an unfinished restart or rebuild of a replica: an error if it failed, else a progress warning."""
-    node, group = requested_node(view, done), view.groups[done.id].record
-    name, replica = node_name(view, node), _described(view, group.id, node)
+    node, group = replica_request_node(view, done), view.groups[done.id].record
+    name, replica = node_name(view, node), _replica_description(view, group.id, node)
     if replica is None:
         return error("node_without_replica", where="node", group=group.name, node=name)
     if until_replica_recovered(view, done)(view) != "failed":

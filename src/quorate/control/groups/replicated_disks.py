@@ -26,7 +26,7 @@ def replicated_disk_problems(view: ClusterView, before: ResourceSpec | None, spe
     """
     if spec.type != REPLICATED_DISK:
         return
-    yield from _in_use(view, spec)
+    yield from _device_or_port_conflicts(view, spec)
     # After the first start, the name has no effect, and its node may be replaced.
     source = str(spec.properties.get("take_over_from") or "") if spec.id not in view.replication else ""
     owners = [node_name(view, node) for node in spec.possible_owners]
@@ -42,7 +42,7 @@ def _device(spec: ResourceSpec) -> str:
     return device_of(spec.properties.get("minor"))
 
 
-def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
+def _device_or_port_conflicts(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
     others = {device: other for device, other in disks_by_device(view).items() if other.id != spec.id}
     device, port = _device(spec), port_of(spec.properties)
     if (user := others.get(device)) is not None:

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.group_state import shown_status
+from quorate.control.execution.group_state import display_status
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.secret_values import describe_secret, set_secret_command
+from quorate.control.execution.secret_values import command_to_set_secret, describe_secret
 from quorate.core.eligibility.missing_types import has_type_somewhere
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -22,7 +22,7 @@ from quorate.model.resources.resource_type import Characteristic, Manifest, Requ
 from quorate.model.resources.workload import ResourceSpec
 
 
-def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
+def resource_start_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
     """Return the problems that prevent a resource from starting, such as invalid properties or missing secrets."""
     manifest, where = types.find(resource.type), f"resource.{view.resource_name(resource)}"
     if manifest is None and has_type_somewhere(view, resource.type):
@@ -37,7 +37,7 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
     found += plaintext_secret_problems(manifest, resource, view.resource_name(resource))
     for name, secret in resource.secrets.items():
         if secret.missing:
-            about, command = describe_secret(resource, name), set_secret_command(view, resource, name)
+            about, command = describe_secret(resource, name), command_to_set_secret(view, resource, name)
             found.append(error("secret_missing", where=f"{where}.{name}", secret=about, command=command))
     for required in manifest.required_dependencies:
         if not any(_meets(view, provider, required, types) for provider in providers(resource.depends_on)):
@@ -133,7 +133,7 @@ def required_dependency_names(manifest: Manifest) -> tuple[tuple[str, ...], tupl
     return types, tuple(one.resource_class.name.lower() for one in wanted if one.resource_class is not None)
 
 
-def locked_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:
+def locked_resource_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:
     """Return a problem for each resource that its resource type has locked against stops and moves."""
     return [
         error(
@@ -144,10 +144,10 @@ def locked_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> lis
             reason=reason,
         )
         for resource in resources
-        if (reason := shown_status(view, resource).flags.locked)
+        if (reason := display_status(view, resource).flags.locked)
     ]
 
 
 def group_locked_problems(view: ClusterView, group: str) -> list[Problem]:
     """Return a problem for each resource of a group that its resource type has locked against stops and moves."""
-    return locked_problems(view, view.resources_of.get(group, {}).values())
+    return locked_resource_problems(view, view.resources_of.get(group, {}).values())

@@ -5,16 +5,35 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
+from quorate.control.execution.change import (
+    ChangeContext,
+    ChangeResult,
+    Transaction,
+    delete,
+    no_change,
+    put,
+    with_audit,
+)
 from quorate.control.execution.group_state import assignment_of, resource_status
-from quorate.control.execution.lookup import find_instance_resource, find_resource, guard_group, guard_intent, require
-from quorate.control.execution.names import name_problems, name_taken
+from quorate.control.execution.lookup import (
+    find_instance_resource,
+    find_or_refuse,
+    find_resource,
+    guard_group,
+    guard_intent,
+)
+from quorate.control.execution.names import name_in_use_error, name_problems
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.clone_instances import clone_needed_problems, require_single_instance
+from quorate.control.groups.clone_instances import clone_dependent_problems, require_single_instance
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
-from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
-from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
+from quorate.control.groups.requirements import (
+    deletion_guards,
+    deletion_problems,
+    locked_resource_problems,
+    resource_start_problems,
+)
+from quorate.control.groups.resource_maintenance import maintenance_except, resource_state_problems
 from quorate.control.groups.writes import change_group_intent, change_resource_spec
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -36,14 +55,14 @@ def start_resource(
     ignore_locked: bool = False,
 ) -> Transaction[ChangeResult]:
     """Start a resource and the offline resources that it depends on, but no others (behaviours 03 §5)."""
-    spec = require(find_resource, view, name)
+    spec = find_or_refuse(find_resource, view, name)
     members = view.resources_of.get(spec.group, {})
-    needed = _with_providers(spec, members)
+    needed = _resource_and_dependencies(spec, members)
     problems: list[Problem] = list(owner_problems(view, view.groups[spec.group].record))
     for resource in needed.values():
-        problems += online_problems(view, resource, change_context.types)
+        problems += resource_start_problems(view, resource, change_context.types)
     problems += maintenance_problems(view, view.groups[spec.group].record, change_context.at_s)
-    problems += [] if ignore_locked else locked_problems(view, needed.values())
+    problems += [] if ignore_locked else locked_resource_problems(view, needed.values())
     if has_errors(problems):
         raise Refused(problems)
     intent = view.intent(spec.group)
@@ -67,29 +86,31 @@ def stop_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
     """Stop a resource, after the resources that depend on it. This also ends the resource's maintenance."""
-    spec = require(find_resource, view, name)
+    spec = find_or_refuse(find_resource, view, name)
     intent = view.intent(spec.group)
     if not should_be_online(spec, intent):
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     problems = (
-        [] if ignore_locked else locked_problems(view, with_dependents(spec, view.resources_of.get(spec.group, {})))
+        []
+        if ignore_locked
+        else locked_resource_problems(view, resource_and_dependents(spec, view.resources_of.get(spec.group, {})))
     )
     problems += (
-        clone_needed_problems(view, view.groups[spec.group].record, view.full_name(spec)) if spec.critical else []
+        clone_dependent_problems(view, view.groups[spec.group].record, view.full_name(spec)) if spec.critical else []
     )
     if problems:
         raise Refused(problems)
-    own, rest = {**intent.own_states, spec.id: False}, without_maintenance(intent, spec.id)
+    own, rest = {**intent.own_states, spec.id: False}, maintenance_except(intent, spec.id)
     wanted = replace(intent, own_states=own, resource_maintenance=rest)
     return change_group_intent(view, spec, wanted, change_context, "offline")
 
 
 def fail_resource(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Inject a failure into a running resource. The cluster handles and counts it like a real one."""
-    spec = require(find_instance_resource, view, name)
+    spec = find_or_refuse(find_instance_resource, view, name)
     require_single_instance(view, spec)
     intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
-    problems = not_online_problems(view, spec, frozenset({"online", "starting"}))
+    problems = resource_state_problems(view, spec, frozenset({"online", "starting"}))
     if assignment is None or problems:
         raise Refused(problems)
     request = FailRequest(id=change_context.audit_id, number=assignment.number, author=change_context.author)
@@ -104,7 +125,7 @@ def delete_resource(
 
     With `drop_dependencies`, other resources that depend on the deleted resource lose this dependency.
     """
-    spec = require(find_resource, view, name)
+    spec = find_or_refuse(find_resource, view, name)
     problems: list[Problem] = []
     state = resource_status(view, spec).state
     if should_be_online(spec, view.intent(spec.group)) or state not in STOPPED_STATES:
@@ -153,13 +174,13 @@ def delete_resource(
     if spec.id in intent.own_states or spec.id in map(stored_id, intent.fail) or spec.id in intent.resource_maintenance:
         own = {resource: state for resource, state in intent.own_states.items() if resource != spec.id}
         fail = {resource: request for resource, request in intent.fail.items() if stored_id(resource) != spec.id}
-        left = replace(intent, own_states=own, fail=fail, resource_maintenance=without_maintenance(intent, spec.id))
+        left = replace(intent, own_states=own, fail=fail, resource_maintenance=maintenance_except(intent, spec.id))
         writes.append(put(keys.INTENT_GROUP + spec.group, left))
     change = Transaction(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))
-    return audited(change, change_context, "delete", "resource")
+    return with_audit(change, change_context, "delete", "resource")
 
 
-def _with_providers(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dict[str, ResourceSpec]:
+def _resource_and_dependencies(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dict[str, ResourceSpec]:
     """Return the resource and its transitive dependencies, including all "or" alternatives (behaviours 03 §3.2)."""
     found: dict[str, ResourceSpec] = {}
     waiting = [spec]
@@ -171,7 +192,7 @@ def _with_providers(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dic
     return found
 
 
-def with_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
+def resource_and_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
     """Return the resource and all that depend on it, directly or indirectly, even as one of several alternatives."""
     found = {spec.id: spec}
     while more := [m for m in members.values() if m.id not in found and set(providers(m.depends_on)) & found.keys()]:
@@ -188,10 +209,10 @@ def rename_resource(
     problems += name_problems(request.name, "name")
     holder = view.find_resource(spec.group, request.name) if spec is not None else None
     if spec is not None and holder is not None and holder.id != spec.id:
-        problems.append(name_taken("resource", view.full_name(holder), "name"))
+        problems.append(name_in_use_error("resource", view.full_name(holder), "name"))
     if spec is None or problems:
         raise Refused(problems)
     if request.name == spec.name:
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     change = change_resource_spec(view, replace(spec, name=request.name))
-    return audited(change, change_context, "rename", "resource", f"it was {spec.name}")
+    return with_audit(change, change_context, "rename", "resource", f"it was {spec.name}")

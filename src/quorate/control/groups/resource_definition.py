@@ -11,25 +11,25 @@ from collections.abc import Collection, Iterable, Mapping
 from ipaddress import ip_address
 from typing import Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
-from quorate.control.execution.disk_users import new_disk_problems
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.disk_users import disk_conflict_problems
 from quorate.control.execution.group_state import assignment_of, representative_resource, resource_status
-from quorate.control.execution.lookup import find_group, find_nodes, find_resource, guard_group, require
-from quorate.control.execution.names import name_problems, name_taken, type_problem
-from quorate.control.execution.node_values import with_known_nodes, with_node_names, with_node_numbers
+from quorate.control.execution.lookup import find_group, find_nodes, find_or_refuse, find_resource, guard_group
+from quorate.control.execution.names import name_in_use_error, name_problems, unusable_type_error
+from quorate.control.execution.node_values import with_canonical_node_names, with_node_names, with_node_numbers
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import with_secrets
-from quorate.control.groups.already_running import RunningOn, already_running_problems
+from quorate.control.groups.already_running import RunningProbeResult, already_running_problems
 from quorate.control.groups.dependencies import (
     online_dependency_problems,
     resolve_dependency,
     resolve_start_order,
     resource_cycle_problems,
 )
-from quorate.control.groups.durability import durability_problems, unsatisfiable_problems
+from quorate.control.groups.durability import durability_conflicts, durability_problems
 from quorate.control.groups.replicated_disks import replicated_disk_problems
 from quorate.control.groups.requirements import plaintext_secret_problems, singleton_problems
-from quorate.control.groups.secret_properties import secret_problems
+from quorate.control.groups.secret_properties import non_secret_property_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.membership.versions import level_problems
@@ -124,7 +124,7 @@ def create_resource(
     *,
     violations: Iterable[Problem] = (),
     later_secrets: Collection[str] = (),
-    running_on: RunningOn | None = None,
+    running_on: RunningProbeResult | None = None,
     stays_offline: bool = False,
 ) -> Transaction[ChangeResult]:
     """Create a resource. If its group should be online, the resource starts immediately.
@@ -135,25 +135,25 @@ def create_resource(
     types, problems = change_context.types, [*name_problems(request.name, "name"), *violations]
     group = find_group(view, request.group, problems)
     if group is not None and (holder := view.find_resource(group.id, request.name)):
-        problems.append(name_taken("resource", view.full_name(holder), "name"))
+        problems.append(name_in_use_error("resource", view.full_name(holder), "name"))
     manifest = of_type = types.find(request.type)
     if manifest is None:
-        problems.append(type_problem(types, request.type, "type"))
+        problems.append(unusable_type_error(types, request.type, "type"))
     else:
         manifest = manifest.with_secrets(request.secrets)
-        named = with_known_nodes(view, request.properties, problems)
+        named = with_canonical_node_names(view, request.properties, problems)
         request = replace(request, properties=parse_private_properties(manifest, named))
-        if refusals := secret_problems(manifest, request.secrets):
+        if refusals := non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
         problems += check_properties(manifest, request.properties, encrypted=later_secrets, common=_COMMON_NAMES)
         problems += singleton_problems(view, group.id, manifest) if group else []
-        problems += _unit_warnings(view, manifest.name) + _outdated_code(view, request.type, manifest)
+        problems += _unit_warnings(view, manifest.name) + _outdated_type_problems(view, request.type, manifest)
     values, faults = _read_common(request.common, manifest)
     problems += faults
-    problems += _action_problems(manifest, values) if manifest is not None else []
+    problems += _unsupported_action_problems(manifest, values) if manifest is not None else []
     problems += _loss_problems(manifest, values.get("acceptable_loss", "none")) if manifest is not None else []
-    problems += _replica_warnings(manifest, values) if manifest is not None and not faults else []
+    problems += _unused_replica_setting_warnings(manifest, values) if manifest is not None and not faults else []
     owners = find_nodes(view, request.possible_owners, problems, "possible_owners")
     expression: Expression = ()
     after: tuple[str, ...] = ()
@@ -177,9 +177,9 @@ def create_resource(
     )
     defaults = {name: value for name, value in type_defaults(manifest).items() if name not in values}
     spec = with_type_requirements(replace(plain, **{**defaults, **fields_of(RESOURCE, values)}), manifest)
-    spec = with_secrets(spec, _set(secret_values(manifest, request.properties)), change_context)
+    spec = with_secrets(spec, _non_empty(secret_values(manifest, request.properties)), change_context)
     problems += replicated_disk_problems(view, None, spec)
-    if in_use := _in_use_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
+    if in_use := _in_use_problems(view, manifest, spec) + disk_conflict_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_problems(view, manifest, spec, spec.properties if stays_offline else {})
     problems += durability_problems(view, manifest, None, spec) + lease_choice_warnings(view, spec)
@@ -197,10 +197,10 @@ def create_resource(
         key = keys.SPEC_TYPE + spec.type
         guards, writes = (*change.guards, guard(key, registered)), (*change.writes, put(key, registered.record))
         change = replace(change, guards=guards, writes=writes)
-    return audited(change, change_context, "create", "resource")
+    return with_audit(change, change_context, "create", "resource")
 
 
-def _outdated_code(view: ClusterView, type_name: str, manifest: Manifest) -> list[Problem]:
+def _outdated_type_problems(view: ClusterView, type_name: str, manifest: Manifest) -> list[Problem]:
     known = view.registered_types.get(type_name) if manifest.code_version else None
     is_outdated = manifest.is_registered if known is None else known.record.version != manifest.code_version
     return [error("type_outdated_here", where="type", type=manifest.name)] if is_outdated else []
@@ -216,16 +216,16 @@ def change_resource(
 ) -> Transaction[ChangeResult]:
     """Change properties, dependencies or possible owners of a resource."""
     problems = list(violations)
-    spec, types = require(find_resource, view, name), change_context.types
+    spec, types = find_or_refuse(find_resource, view, name), change_context.types
     manifest = types.find(spec.type)
     properties, secrets = dict(spec.properties), dict[str, PropertyValue]()
     if manifest is None:
-        problems.append(type_problem(types, spec.type, "type"))
+        problems.append(unusable_type_error(types, spec.type, "type"))
     else:
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
-        named = with_known_nodes(view, request.properties, problems)
+        named = with_canonical_node_names(view, request.properties, problems)
         request = replace(request, properties=parse_private_properties(manifest, named))
-        if refusals := secret_problems(manifest, request.secrets):
+        if refusals := non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
         # A secret can be removed even if a newer version of the type no longer has this property.
@@ -238,10 +238,10 @@ def change_resource(
         properties = with_node_numbers(view, {name: value for name, value in properties.items() if name not in secrets})
     values, faults = _read_common(request.common, manifest)
     problems += faults
-    problems += _action_problems(manifest, values) if manifest is not None else []
+    problems += _unsupported_action_problems(manifest, values) if manifest is not None else []
     loss = values.get("acceptable_loss", spec.acceptable_loss)
     problems += _loss_problems(manifest, loss) if manifest is not None else []
-    problems += _replica_warnings(manifest, values) if manifest is not None and not faults else []
+    problems += _unused_replica_setting_warnings(manifest, values) if manifest is not None and not faults else []
     expression = spec.depends_on
     if request.depends_on is not None:
         expression = resolve_dependency(view, request.depends_on, spec.group, spec.id, spec.name, problems)
@@ -268,7 +268,7 @@ def change_resource(
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     if manifest is not None:
         problems += replicated_disk_problems(view, spec, changed)
-        in_use = _in_use_problems(view, manifest, changed) + new_disk_problems(view, types, changed)
+        in_use = _in_use_problems(view, manifest, changed) + disk_conflict_problems(view, types, changed)
         if properties != spec.properties and in_use:
             raise Refused([*problems, *in_use])
         problems += _shared_value_problems(view, manifest, changed, spec.properties)
@@ -279,15 +279,15 @@ def change_resource(
         problems += _delayed_change_warnings(view, manifest, spec, changed)
     problems += stale_check_warnings(view, spec, changed)
     change = change_resource_spec(view, changed, warnings=tuple(problems))
-    return audited(change, change_context, "set", "resource")
+    return with_audit(change, change_context, "set", "resource")
 
 
 def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    checks = (_address_problems, _data_directory_problems, _port_problems)
+    checks = (_address_problems, _data_directory_conflicts, _port_conflicts)
     return [problem for check in checks for problem in check(view, manifest, spec)]
 
 
-def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+def _port_conflicts(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
 
     def place(one: ResourceSpec) -> list[object]:
         found = (manifest.find(name) for name in ("port", "listen_addresses"))
@@ -302,7 +302,7 @@ def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) ->
     ]
 
 
-def _data_directory_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+def _data_directory_conflicts(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
     return [
         error(
             "data_folder_in_use",
@@ -346,7 +346,7 @@ def _shared_value_problems(
     In the same group, that is an error, unless the value is in `accepted`. In another group, it is a warning.
     """
     if manifest.resource_class is ResourceClass.STORAGE:
-        return []  # `new_disk_problems` refuses a shared disk
+        return []  # `disk_conflict_problems` refuses a shared disk
 
     def normal(one: PropertyDefinition, value: PropertyValue) -> object:
         return ip_address(str(value)) if value and one.form is PropertyForm.IP_ADDRESS else value
@@ -381,7 +381,7 @@ def _canonical(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[s
     return {manifest.key_of(key): given[key] for key, found in named if found is not None and not found.secret}
 
 
-def _set(secrets: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+def _non_empty(secrets: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     return {name: value for name, value in secrets.items() if value not in (None, "", [])}
 
 
@@ -429,7 +429,7 @@ def _read_common(
     return values, problems
 
 
-def spec_problems(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem]:
+def validate_resource_spec(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem]:
     """Validate a resource's spec as `create_resource` and `change_resource` would, and return the problems.
 
     Without a manifest, only the rules that hold for all resource types are checked.
@@ -439,8 +439,8 @@ def spec_problems(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem
         problems += check_properties(manifest, spec.properties, encrypted=spec.secrets)
         problems += plaintext_secret_problems(manifest, spec, spec.name)
         actions = ("already_running_action", "embedded_failure_action")
-        problems += _action_problems(manifest, {name: getattr(spec, name) for name in actions})
-        problems += _loss_problems(manifest, spec.acceptable_loss) + unsatisfiable_problems(manifest, spec)
+        problems += _unsupported_action_problems(manifest, {name: getattr(spec, name) for name in actions})
+        problems += _loss_problems(manifest, spec.acceptable_loss) + durability_conflicts(manifest, spec)
     return problems
 
 
@@ -459,7 +459,7 @@ def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSp
     )
 
 
-def _action_problems(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
+def _unsupported_action_problems(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
     problems, kind = list[Problem](), manifest.name
     if values.get("already_running_action") == "adopt" and not manifest.can_adopt:
         problems.append(error("cannot_adopt", where="common.already_running_action", type=kind))
@@ -474,7 +474,7 @@ def _loss_problems(manifest: Manifest, acceptable_loss: PropertyValue) -> list[P
     return [error("loss_not_allowed", where="common.acceptable_loss", type=manifest.name)]
 
 
-def _replica_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
+def _unused_replica_setting_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
     return [
         warning("type_without_replicas", where=f"common.{name}", property=name, type=manifest.name)
         for name, default in _REPLICA_DEFAULTS.items()

@@ -12,7 +12,7 @@ from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_instance_resource
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.clone_instances import require_single_instance
-from quorate.control.groups.maintenance import maintenance_end_s, maintenance_verb, request_problems
+from quorate.control.groups.maintenance import maintenance_end_s, maintenance_verb, validate_maintenance_request
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
@@ -31,13 +31,13 @@ def set_resource_maintenance(
     change_context: ChangeContext,
 ) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of a resource. Raises Refused with every problem."""
-    problems = request_problems(request, change_context)
+    problems = validate_maintenance_request(request, change_context)
     spec = find_instance_resource(view, name, problems)
     if spec is None:
         raise Refused(problems)
     require_single_instance(view, spec)
     if request.on:
-        problems += _problems(view, spec, change_context.types)
+        problems += _maintenance_precondition_problems(view, spec, change_context.types)
     if problems:
         raise Refused(problems)
     intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
@@ -56,8 +56,8 @@ def set_resource_maintenance(
     return change_group_intent(view, spec, wanted, change_context, maintenance_verb(request))
 
 
-def _problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
-    found = not_online_problems(view, spec, frozenset({"online"}))
+def _maintenance_precondition_problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
+    found = resource_state_problems(view, spec, frozenset({"online"}))
     manifest = types.find(spec.type)
     if manifest is not None and not manifest.can_be_maintained:
         group = view.groups[spec.group].record.name
@@ -65,7 +65,7 @@ def _problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> li
     return found
 
 
-def not_online_problems(view: ClusterView, spec: ResourceSpec, states: frozenset[ResourceState]) -> list[Problem]:
+def resource_state_problems(view: ClusterView, spec: ResourceSpec, states: frozenset[ResourceState]) -> list[Problem]:
     """Return a problem if the resource is not in one of `states`, or if its group is moving to another node."""
     assignment, state = assignment_of(view, spec.group), resource_status(view, spec).state
     if assignment is not None and assignment.is_moving:
@@ -87,6 +87,6 @@ def describe_maintenance(maintenance: Maintenance) -> str:
     return f"by {maintenance.author}: {maintenance.reason}"
 
 
-def without_maintenance(intent: GroupIntent, *resources: str) -> dict[str, ResourceMaintenance]:
+def maintenance_except(intent: GroupIntent, *resources: str) -> dict[str, ResourceMaintenance]:
     """Return the maintenance records of a group, but without the records of these resources."""
     return {resource: one for resource, one in intent.resource_maintenance.items() if resource not in resources}

@@ -12,15 +12,15 @@ from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import (
     find_group_or_instance,
     find_instance_resource,
-    require,
+    find_or_refuse,
 )
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.clone_instances import require_single_instance
 from quorate.control.groups.group import owner_problems, start_group
 from quorate.control.groups.maintenance import maintenance_problems
-from quorate.control.groups.requirements import locked_problems, online_problems
-from quorate.control.groups.resource import start_resource, with_dependents
-from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
+from quorate.control.groups.requirements import locked_resource_problems, resource_start_problems
+from quorate.control.groups.resource import resource_and_dependents, start_resource
+from quorate.control.groups.resource_maintenance import maintenance_except, resource_state_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -33,9 +33,9 @@ def restart_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
     """Stop all resources of a group and start them again. If none is running, just start the group."""
-    spec = require(find_group_or_instance, view, name)
+    spec = find_or_refuse(find_group_or_instance, view, name)
     members = view.resources_of.get(spec.id, {})
-    if not any(_runs(view, one) for one in members.values()):
+    if not any(_is_running(view, one) for one in members.values()):
         return start_group(view, name, change_context, ignore_locked=ignore_locked)
     return _restart(view, spec, members, change_context, ignore_locked=ignore_locked)
 
@@ -44,15 +44,15 @@ def restart_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
     """Restart a resource and its dependents. If it is not running, just start it."""
-    spec = require(find_instance_resource, view, name)
-    if not _runs(view, spec) and is_clone_instance(spec.id):
+    spec = find_or_refuse(find_instance_resource, view, name)
+    if not _is_running(view, spec) and is_clone_instance(spec.id):
         return start_group(view, spec.group, change_context, ignore_locked=ignore_locked)
-    if not _runs(view, spec):
+    if not _is_running(view, spec):
         return start_resource(view, name, change_context, ignore_locked=ignore_locked)
     return _restart(view, spec, {spec.id: spec}, change_context, ignore_locked=ignore_locked)
 
 
-def _runs(view: ClusterView, spec: ResourceSpec) -> bool:
+def _is_running(view: ClusterView, spec: ResourceSpec) -> bool:
     return should_be_online(spec, view.intent(spec.group)) and resource_status(view, spec).state not in STOPPED_STATES
 
 
@@ -68,13 +68,13 @@ def _restart(
     require_single_instance(view, about)
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
-    running = [one for one in resources.values() if _runs(view, one)]
-    affected = {one.id: one for spec in running for one in with_dependents(spec, members)}
+    running = [one for one in resources.values() if _is_running(view, one)]
+    affected = {one.id: one for spec in running for one in resource_and_dependents(spec, members)}
     problems = [*owner_problems(view, group), *maintenance_problems(view, group, change_context.at_s)]
-    problems += not_online_problems(view, running[0], frozenset({"online", "starting", "stopping"}))
+    problems += resource_state_problems(view, running[0], frozenset({"online", "starting", "stopping"}))
     for one in affected.values():
-        problems += online_problems(view, one, change_context.types)
-    problems += [] if ignore_locked else locked_problems(view, affected.values())
+        problems += resource_start_problems(view, one, change_context.types)
+    problems += [] if ignore_locked else locked_resource_problems(view, affected.values())
     if assignment is None or has_errors(problems):
         raise Refused(problems)
     own = change_context.audit_id
@@ -83,24 +83,24 @@ def _restart(
         intent,
         fail={**intent.fail, **{one.id: request for one in running}},
         clear_failures=intent.clear_failures + 1,
-        resource_maintenance=without_maintenance(intent, *affected),
+        resource_maintenance=maintenance_except(intent, *affected),
     )
     return change_group_intent(view, about, wanted, change_context, "restart", operation=own)
 
 
-def until_restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, ChangeResult], Condition]:
+def until_restarted(online: Callable[[str], WaitCondition]) -> Callable[[ClusterView, ChangeResult], WaitCondition]:
     """Return a factory for a wait condition that is met when a restart has finished.
 
     `online` builds the condition for the restarted group or resource being online. The wait fails if the group has
     moved to another node.
     """
 
-    def until(before: ClusterView, done: ChangeResult) -> Condition:
+    def until(before: ClusterView, done: ChangeResult) -> WaitCondition:
         is_online = online(done.id)
         group = before.resources[done.id].record.group if done.id in before.resources else done.id
         first = assignment_of(before, group)
 
-        def check(view: ClusterView) -> Outcome:
+        def check(view: ClusterView) -> WaitOutcome:
             assignment, members = assignment_of(view, group), view.resources_of.get(group, {})
             is_restart = any(request.id == done.operation for request in view.intent(group).fail.values())
             if is_restart and first is not None and assignment is not None and assignment.owner != first.owner:

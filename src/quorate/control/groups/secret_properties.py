@@ -8,7 +8,7 @@ from quorate.model.problems import Problem, error
 from quorate.model.resources.resource_type import Manifest
 
 
-def secret_problems(manifest: Manifest, given_as_secret: Iterable[str]) -> list[Problem]:
+def non_secret_property_problems(manifest: Manifest, given_as_secret: Iterable[str]) -> list[Problem]:
     """Return a problem for each property that was given as a secret, but that the type stores as plaintext.
 
     Refuse such a request before other validation, whose messages could echo the value.

@@ -7,7 +7,7 @@ the move is queued. So the group does not first start on its old node.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.group import start_group
@@ -17,7 +17,7 @@ from quorate.model.problems import Problem, Refused
 from quorate.schema.groups import MoveRequest
 
 
-def start_group_on(
+def start_group_on_node(
     view: ClusterView,
     name: str,
     to: str,
@@ -59,4 +59,4 @@ def start_group_on(
     combined.add(
         move_group(combined.view, spec.id, MoveRequest(to=target.name), change_context, ignore_locked=ignore_locked)
     )
-    return audited(combined.build(move.result), change_context, "online", "group", f"on {target.name}")
+    return with_audit(combined.build(move.result), change_context, "online", "group", f"on {target.name}")

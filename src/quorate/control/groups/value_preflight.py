@@ -20,7 +20,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import join_names
 
 
-def preflight_values(
+def properties_for_preflight(
     manifest: Manifest, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> dict[str, PropertyValue] | None:
     """Merge `given` into a resource's properties for testing on the nodes, without secrets.

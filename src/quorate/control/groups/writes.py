@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
@@ -22,7 +22,7 @@ from quorate.model.records import Guard, Write, guard
 from quorate.model.resources.clones import instance_node, stored_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
-MAX_GUARDED_GROUPS: Final = 400
+MAX_CAPACITY_GUARD_GROUPS: Final = 400
 """The maximum number of other groups on a node that a start transaction guards for its capacity check.
 
 The size of a transaction is limited, and a lack of capacity endangers no data."""
@@ -81,7 +81,7 @@ def change_group_intent(
         writes=(put(keys.INTENT_GROUP + stored_id(group), intent),),
         result=ChangeResult(id=about.id, name=name, operation=operation, left=left),
     )
-    return audited(change, change_context, verb, kind, detail)
+    return with_audit(change, change_context, verb, kind, detail)
 
 
 def change_node_intent(
@@ -102,7 +102,7 @@ def change_node_intent(
         writes=(put(f"{keys.INTENT_NODE}{node.node}", intent),),
         result=ChangeResult(id=str(node.node), name=node.name, operation=operation, warnings=warnings),
     )
-    return audited(change, change_context, verb, "node", detail)
+    return with_audit(change, change_context, verb, "node", detail)
 
 
 def guard_node_intent(view: ClusterView, node: int) -> Guard:
@@ -121,7 +121,9 @@ def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
     placement_state = PlacementState(view)
     others = incompatible_groups(placement_state, spec)
     if spec.demand:
-        others += [g for g in _groups_on(view, known.record.owner) if view.groups[g].record.demand][:MAX_GUARDED_GROUPS]
+        others += [g for g in _groups_on(view, known.record.owner) if view.groups[g].record.demand][
+            :MAX_CAPACITY_GUARD_GROUPS
+        ]
     found = [guard(keys.ASSIGNMENT + spec.id, known)]
     for other in dict.fromkeys(one for one in others if one != spec.id):
         assignment, intent = view.assignments.get(other), view.intents.get(other)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
-from quorate.control.execution.lookup import find_incident, require
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.lookup import find_incident, find_or_refuse
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -14,8 +14,8 @@ from quorate.model.problems import Refused, error
 from quorate.model.records import guard
 from quorate.schema.incidents import NewNote
 
-MAX_CHARACTERS: Final = 2000
-MAX_NOTES: Final = 50
+MAX_NOTE_LENGTH: Final = 2000
+MAX_NOTES_PER_INCIDENT: Final = 50
 """The maximum number of notes per incident, because the store limits the size of a record."""
 
 
@@ -26,14 +26,14 @@ def add_note(
 
     If it equals the newest note, it is taken for a duplicate request and nothing changes.
     """
-    found, text = require(find_incident, view, incident), request.text.strip()
-    if not 0 < len(text) <= MAX_CHARACTERS:
-        raise Refused([error("note_length", where="text", length=len(text), most=MAX_CHARACTERS)])
+    found, text = find_or_refuse(find_incident, view, incident), request.text.strip()
+    if not 0 < len(text) <= MAX_NOTE_LENGTH:
+        raise Refused([error("note_length", where="text", length=len(text), most=MAX_NOTE_LENGTH)])
     done = ChangeResult(id=found.id, name=found.id)
     if found.notes and (found.notes[-1].author, found.notes[-1].text) == (change_context.author, text):
         return no_change(replace(done, changed=False))
-    if len(found.notes) >= MAX_NOTES:
-        raise Refused([error("too_many_notes", where="incident", incident=found.id, most=MAX_NOTES)])
+    if len(found.notes) >= MAX_NOTES_PER_INCIDENT:
+        raise Refused([error("too_many_notes", where="incident", incident=found.id, most=MAX_NOTES_PER_INCIDENT)])
     note = IncidentNote(at=change_context.at, author=change_context.author, text=text)
     key = keys.INCIDENT + found.id
     change = Transaction(
@@ -41,4 +41,4 @@ def add_note(
         (put(key, replace(found, notes=(*found.notes, note))),),
         done,
     )
-    return audited(change, change_context, "note", "incident")
+    return with_audit(change, change_context, "note", "incident")

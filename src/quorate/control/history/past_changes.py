@@ -16,7 +16,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.lookup import find_group, find_resource, parse_uint
 from quorate.control.execution.pagination import PageRequest
-from quorate.control.execution.specs import object_change, spec_class_of, to_plain
+from quorate.control.execution.specs import diff_object, spec_class_of, spec_to_dict
 from quorate.core.drills import drill_sentence
 from quorate.core.incidents.planned_moves import moves_sentence
 from quorate.core.view.cluster_view import ClusterView
@@ -38,7 +38,7 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.records import StoreSnapshot
 from quorate.schema.history import PastChange, PastChanges
 
-READ_TIMEOUT_S: Final = 15.0
+HISTORY_READ_TIMEOUT_S: Final = 15.0
 
 
 class RecordedChange(LocalValue):
@@ -57,7 +57,7 @@ class ChangeHistory(LocalValue):
     revision: int
     floor: int
     changes: tuple[RecordedChange, ...]
-    now: dict[str, Plain]
+    current_specs: dict[str, Plain]
 
     def find(self, id_or_revision: str) -> RecordedChange:
         """Return the change with this id or revision. Raises Refused if there is no such change."""
@@ -66,12 +66,12 @@ class ChangeHistory(LocalValue):
             if change.id == wanted or change.revision == revision:
                 return change
         if revision is not None and revision <= self.floor:
-            raise Refused([_forgotten(revision, self.floor)])
+            raise Refused([_history_truncated_error(revision, self.floor)])
         raise Refused([error("change_unknown", where="change", change=quoted(id_or_revision))])
 
-    def at(self, revision: int) -> dict[str, Plain]:
+    def specs_at(self, revision: int) -> dict[str, Plain]:
         """Return the specs as they were at an earlier store revision."""
-        state = dict(self.now)
+        state = dict(self.current_specs)
         for change in self.changes:
             if change.revision <= revision:
                 break
@@ -88,7 +88,9 @@ async def read_history(context: Context) -> ChangeHistory:
 
     Raises TemporarilyRefused if the store cannot be read, and Refused if a record is corrupt.
     """
-    snapshot = await read_store(context, (keys.HISTORY_FLOOR,), ("spec/", keys.AUDIT, keys.PAST), READ_TIMEOUT_S)
+    snapshot = await read_store(
+        context, (keys.HISTORY_FLOOR,), ("spec/", keys.AUDIT, keys.PAST), HISTORY_READ_TIMEOUT_S
+    )
     try:
         return _build_history(snapshot)
     except CorruptData as damaged:
@@ -113,20 +115,20 @@ def _build_history(snapshot: StoreSnapshot) -> ChangeHistory:
         elif item.key == keys.HISTORY_FLOOR:
             floor = decode(item.value, HistoryFloor, item.key).revision
         elif (found := spec_class_of(item.key)) is not None:
-            now[item.key] = to_plain(decode(item.value, found[1], item.key))
+            now[item.key] = spec_to_dict(decode(item.value, found[1], item.key))
     changes.sort(key=lambda change: change.revision, reverse=True)
     return ChangeHistory(snapshot.position.revision, floor, tuple(changes), now)
 
 
 async def show_change(context: Context, id_or_revision: str) -> PastChangeView:
     """Return one change with its old and new values. Raises Refused or TemporarilyRefused."""
-    return change_view(context.view, (await read_history(context)).find(id_or_revision))
+    return to_past_change_view(context.view, (await read_history(context)).find(id_or_revision))
 
 
-def change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
+def to_past_change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
     """Return the API view of a change. Other objects in it are shown under their current names."""
     record = change.record
-    found = (object_change(view, edit.key, edit.before, edit.after) for edit in change.edits)
+    found = (diff_object(view, edit.key, edit.before, edit.after) for edit in change.edits)
     moves = view.planned_moves.get(change.revision)
     return PastChangeView(
         id=change.id,
@@ -153,7 +155,7 @@ def change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
     )
 
 
-async def show_difference(context: Context, since: str, until: str, about: str) -> Difference:
+async def diff_revisions(context: Context, since: str, until: str, about: str) -> Difference:
     """Return how the cluster configuration differs between two store revisions.
 
     Each revision is given as a number or as the id of a change. An empty `until` means now. `about` selects one object
@@ -162,15 +164,15 @@ async def show_difference(context: Context, since: str, until: str, about: str) 
     if not since:
         raise Refused([error("history_start_missing", where="since")])
     history = await read_history(context)
-    first = _revision(history, since, "since")
-    last = _revision(history, until, "until") if until else history.revision
+    first = _resolve_revision(history, since, "since")
+    last = _resolve_revision(history, until, "until") if until else history.revision
     if last < first:
         first, last = last, first
-    before, after = history.at(first), history.at(last)
+    before, after = history.specs_at(first), history.specs_at(last)
     names = _names_of(context.view, about)
     found = []
     for key in sorted({*before, *after}):
-        one = object_change(context.view, key, before.get(key), after.get(key))
+        one = diff_object(context.view, key, before.get(key), after.get(key))
         if one is not None and (not about or _is_named(names, one.name, key.rpartition("/")[2])):
             found.append(one)
     gaps = tuple(
@@ -181,14 +183,14 @@ async def show_difference(context: Context, since: str, until: str, about: str) 
     return Difference(since=first, until=last, objects=tuple(found), incomplete=gaps)
 
 
-def _revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
+def _resolve_revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
     revision = parse_uint(id_or_revision)
     if revision is None:
         return history.find(id_or_revision).revision
     if revision > history.revision:
         raise Refused([error("revision_unknown", where=where, revision=revision, newest=history.revision)])
     if revision < history.floor:
-        raise Refused([_forgotten(revision, history.floor)])
+        raise Refused([_history_truncated_error(revision, history.floor)])
     return revision
 
 
@@ -203,22 +205,22 @@ def _is_named(names: set[str], *recorded: str) -> bool:
     return any(not names.isdisjoint((one, one.rpartition("/")[2])) for one in map(str.casefold, recorded))
 
 
-def _forgotten(revision: int, floor: int) -> Problem:
+def _history_truncated_error(revision: int, floor: int) -> Problem:
     return error("history_forgotten", where="change", revision=revision, floor=floor)
 
 
 DEFAULT_PAGE_SIZE: Final = 50
 
 
-async def list_history(context: Context, part: PageRequest, about: str, text: str = "") -> PastChanges:
+async def list_history(context: Context, page: PageRequest, about: str, text: str = "") -> PastChanges:
     """Return a page of the configuration change history, newest first.
 
     The page's cursor is the id or revision of a change. `about` selects the changes of one object by its name or id,
     and `text` those whose audit records contain all its words. Raises Refused or TemporarilyRefused.
     """
-    wanted = part.limit or DEFAULT_PAGE_SIZE
-    snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=READ_TIMEOUT_S)
-    before = _revision_of(snapshot, part.after) if part.after else None
+    wanted = page.limit or DEFAULT_PAGE_SIZE
+    snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=HISTORY_READ_TIMEOUT_S)
+    before = _revision_of(snapshot, page.after) if page.after else None
     found, damaged, total, names = list[PastChange](), list[str](), 0, _names_of(context.view, about)
     for item in sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=True):
         is_known = before is not None and item.mod_revision >= before
@@ -241,13 +243,13 @@ async def list_history(context: Context, part: PageRequest, about: str, text: st
                 id=item.key.removeprefix(keys.AUDIT),
                 revision=item.mod_revision,
                 record=record,
-                result=_result(context.view, item.key.removeprefix(keys.AUDIT), item.mod_revision),
+                result=_operation_outcome(context.view, item.key.removeprefix(keys.AUDIT), item.mod_revision),
             )
             found.append(past)
     return PastChanges(changes=tuple(found), total=total, damaged=tuple(damaged))
 
 
-def _result(view: ClusterView, change_id: str, revision: int) -> str:
+def _operation_outcome(view: ClusterView, change_id: str, revision: int) -> str:
     moves, drill = view.planned_moves.get(revision), view.drills.get(change_id)
     if drill is not None:
         return drill_sentence(drill.record)

@@ -18,14 +18,14 @@ from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
 from quorate.control.execution.specs import (
-    cached_plain_spec,
+    cached_spec_dict,
     changed_fields,
-    flatten,
+    flatten_spec,
     spec_class_of,
     spec_name,
 )
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
-from quorate.control.history.revert_steps import TargetState, revert_steps
+from quorate.control.history.revert_steps import RevertTarget, revert_commands
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.history.changes import Edit, Plain
@@ -44,12 +44,12 @@ async def revert_change(
     past = history.find(id_or_revision)
 
     def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-        return revert(view, history, past, change_context, force=force)
+        return build_revert(view, history, past, change_context, force=force)
 
     return await execute(context, command, change_context)
 
 
-def revert(
+def build_revert(
     view: ClusterView,
     history: ChangeHistory,
     past: RecordedChange,
@@ -65,12 +65,12 @@ def revert(
         raise Refused([error("nothing_to_revert", where="change", revision=past.revision)])
     problems, wanted = list[Problem](), dict[str, Plain | None]()
     for edit in past.edits:
-        wanted[edit.key] = _wanted_object(view, history, past, edit, problems, force=force)
+        wanted[edit.key] = _reverted_object(view, history, past, edit, problems, force=force)
     stopping = [problem for problem in problems if problem.severity is Severity.ERROR]
     if stopping:
         raise Refused(stopping)
     combined = TransactionBuilder(view)
-    for step in revert_steps(TargetState(view, wanted)):
+    for step in revert_commands(RevertTarget(view, wanted)):
         _apply_step(combined, step, change_context, stopping, problems)
     if not stopping:
         stopping += _not_restored_problems(combined.view, wanted)
@@ -107,18 +107,22 @@ def _apply_step(
         found += refused.problems
 
 
-def _wanted_object(
+def _reverted_object(
     view: ClusterView, history: ChangeHistory, past: RecordedChange, edit: Edit, problems: list[Problem], *, force: bool
 ) -> Plain | None:
     """Return the current object with one past edit undone. Add a problem if that would lose a later change."""
-    now, kind, name = cached_plain_spec(view, edit.key), _kind(edit.key), spec_name(edit.key, edit.before, edit.after)
+    now, kind, name = cached_spec_dict(view, edit.key), _kind(edit.key), spec_name(edit.key, edit.before, edit.after)
     if edit.before is not None and now is None and edit.after is not None:
         later = _later_changes(history, past, edit.key)
         problems.append(error("deleted_since", where=name, kind=kind, name=name, changes=later))
         return None
     if now is None:
         return edit.before
-    old, new, current = flatten(edit.key, edit.before), flatten(edit.key, edit.after), flatten(edit.key, now)
+    old, new, current = (
+        flatten_spec(edit.key, edit.before),
+        flatten_spec(edit.key, edit.after),
+        flatten_spec(edit.key, now),
+    )
     merges = edit.before is not None and edit.after is not None
     if merges:
         fields = [name for name in changed_fields(old, new) if current.get(name) not in (old.get(name), new.get(name))]
@@ -133,10 +137,10 @@ def _wanted_object(
                 "changed_since", where=name, override="--force", kind=kind, name=name, fields=field_names, changes=later
             )
         )
-    return _merged(edit, now) if merges else edit.before
+    return _with_edit_undone(edit, now) if merges else edit.before
 
 
-def _merged(edit: Edit, now: Plain) -> Plain:
+def _with_edit_undone(edit: Edit, now: Plain) -> Plain:
     before, after, made = edit.before or {}, edit.after or {}, dict(now)
     for field in dict.fromkeys((*before, *after)):
         old, new = before.get(field), after.get(field)
@@ -162,8 +166,8 @@ def _merged(edit: Edit, now: Plain) -> Plain:
 def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -> list[Problem]:
     found = []
     for key, value in wanted.items():
-        now = cached_plain_spec(view, key)
-        fields = changed_fields(flatten(key, value), flatten(key, now))
+        now = cached_spec_dict(view, key)
+        fields = changed_fields(flatten_spec(key, value), flatten_spec(key, now))
         if key == keys.SPEC_QUORUM:  # the coordinator clears these fields once it has removed the storage's vote
             fields = tuple(field for field in fields if field not in {"kind", "path", "profile"})
         elif key == keys.SPEC_CLUSTER:  # the coordinator sets this field once etcd uses the profile

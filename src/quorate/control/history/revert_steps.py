@@ -16,8 +16,8 @@ from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import properties as cluster
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.lookup import interface_name
-from quorate.control.execution.secret_values import add_missing_secret_names
-from quorate.control.execution.specs import cached_spec, from_plain
+from quorate.control.execution.secret_values import add_secret_placeholders
+from quorate.control.execution.specs import cached_spec, spec_from_dict
 from quorate.control.groups import checkpoints, group_sets
 from quorate.control.groups import group as groups
 from quorate.control.groups import move_resource as resource_moves
@@ -65,10 +65,10 @@ from quorate.schema.resources import MoveResourceRequest, NewCheckpoint, NewReso
 
 V = TypeVar("V")
 Request = TypeVarTuple("Request")
-Step = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
+RevertCommand = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 
 
-class TargetState(LocalValue):
+class RevertTarget(LocalValue):
     """The state that a revert should produce, with the current cache in `view`.
 
     `wanted` maps each store key to its spec, or to None if the object should not exist.
@@ -78,7 +78,7 @@ class TargetState(LocalValue):
     wanted: dict[str, Plain | None]
 
 
-def revert_steps(target: TargetState) -> Iterator[Step]:
+def revert_commands(target: RevertTarget) -> Iterator[RevertCommand]:
     """Yield the commands that restore the objects to their target state, in execution order."""
     view = target.view
     to_delete = [key for key, value in target.wanted.items() if value is None and cached_spec(view, key) is not None]
@@ -86,23 +86,23 @@ def revert_steps(target: TargetState) -> Iterator[Step]:
     current = [key for key, value in target.wanted.items() if value is not None and key not in back]
     unused_checks = [key for key in to_delete if key.startswith(keys.SPEC_CHECK)]  # groups may still need them
     to_delete = [key for key in to_delete if key not in unused_checks]
-    for key in reversed(_ordered(to_delete, lambda key: cached_spec(view, key).record)):  # type: ignore[union-attr]
+    for key in reversed(_in_dependency_order(to_delete, lambda key: cached_spec(view, key).record)):  # type: ignore[union-attr]
         yield from _delete_object(view, key)
-    for key in _ordered(back, lambda key: from_plain(key, target.wanted[key] or {})):
-        yield from _recreate_object(target, from_plain(key, target.wanted[key] or {}))
+    for key in _in_dependency_order(back, lambda key: spec_from_dict(key, target.wanted[key] or {})):
+        yield from _recreate_object(target, spec_from_dict(key, target.wanted[key] or {}))
     for key in sorted(current, key=lambda key: key != keys.SPEC_FAULT_DOMAINS):  # nodes refer to fault domains
         known = cached_spec(view, key)
         assert known is not None
-        yield from _change_object(target, known.record, from_plain(key, target.wanted[key] or {}))
+        yield from _change_object(target, known.record, spec_from_dict(key, target.wanted[key] or {}))
     for key in unused_checks:
-        yield _step(checks.delete_check, key.removeprefix(keys.SPEC_CHECK))
+        yield _bind_command(checks.delete_check, key.removeprefix(keys.SPEC_CHECK))
 
 
-def _step(
+def _bind_command(
     command: Callable[[ClusterView, *Request, ChangeContext], Transaction[ChangeResult]],
     *request: *Request,
     new_id: str = "",
-) -> Step:
+) -> RevertCommand:
     """Bind a command to its arguments. An object that the command creates gets the id `new_id`."""
 
     def step(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -111,7 +111,7 @@ def _step(
     return step
 
 
-def _ordered(found: list[str], record: Callable[[str], Value]) -> list[str]:
+def _in_dependency_order(found: list[str], record: Callable[[str], Value]) -> list[str]:
     ranked: list[str] = sorted(key for key in found if not key.startswith(keys.SPEC_RESOURCE))
     left = {key.removeprefix(keys.SPEC_RESOURCE): key for key in found if key.startswith(keys.SPEC_RESOURCE)}
     while left:
@@ -128,26 +128,26 @@ def _needed(spec: ResourceSpec) -> set[str]:
     return {*providers(spec.depends_on), *spec.starts_after}
 
 
-def _delete_object(view: ClusterView, key: str) -> Iterator[Step]:
+def _delete_object(view: ClusterView, key: str) -> Iterator[RevertCommand]:
     known = cached_spec(view, key)
     match known.record if known is not None else None:
         case ResourceSpec(id=own):
-            yield _step(resources.delete_resource, own)
+            yield _bind_command(resources.delete_resource, own)
         case GroupSpec(id=own):
-            yield _step(groups.delete_group, own)
+            yield _bind_command(groups.delete_group, own)
         case GroupSetSpec(id=own):
-            yield _step(group_sets.delete_set, own)
+            yield _bind_command(group_sets.delete_group_set, own)
         case FenceDevice(name=name):
-            yield _step(fencing.delete_device, name)
+            yield _bind_command(fencing.delete_device, name)
         case AlertReceiver(name=name):
-            yield _step(alerts.delete_receiver, name)
+            yield _bind_command(alerts.delete_receiver, name)
         case RegisteredType(name=name):
-            yield _step(registered_types.unregister_type, name)
+            yield _bind_command(registered_types.unregister_type, name)
         case _:
             return
 
 
-def _recreate_object(target: TargetState, record: Value) -> Iterator[Step]:
+def _recreate_object(target: RevertTarget, record: Value) -> Iterator[RevertCommand]:
     """Yield the commands that recreate a deleted object with its previous id."""
     match record:
         case GroupSpec():
@@ -156,11 +156,11 @@ def _recreate_object(target: TargetState, record: Value) -> Iterator[Step]:
                 preferred_owners=_nodes(target.view, record.preferred_owners),
                 properties=values_of(record, GROUP_PROPERTIES),
             )
-            yield _step(groups.create_group, new, new_id=record.id)
+            yield _bind_command(groups.create_group, new, new_id=record.id)
             if record.depends_on:
                 yield _group_dependency(record)
         case GroupSetSpec():
-            yield lambda view, change_context: group_sets.create_set(
+            yield lambda view, change_context: group_sets.create_group_set(
                 view, _set_request(view, record), replace(change_context, id=record.id)
             )
         case ResourceSpec():
@@ -172,21 +172,21 @@ def _recreate_object(target: TargetState, record: Value) -> Iterator[Step]:
             )
             if record.secrets:
                 key = keys.SPEC_RESOURCE + record.id
-                yield lambda view, _: add_missing_secret_names(view, view.resources.get(record.id), key, record.secrets)
-            yield from _checkpoints(record.id, (), record.checkpoints)
+                yield lambda view, _: add_secret_placeholders(view, view.resources.get(record.id), key, record.secrets)
+            yield from _restore_checkpoints(record.id, (), record.checkpoints)
         case FenceDevice():
-            yield _step(_device, record)
+            yield _bind_command(_device, record)
         case AlertReceiver():
-            yield _step(_receiver, record)
+            yield _bind_command(_receiver, record)
         case CheckSpec():
-            yield _step(checks.create_check, NewCheck(name=record.name, **checks.settings_of(record)))
+            yield _bind_command(checks.create_check, NewCheck(name=record.name, **checks.check_settings_dict(record)))
         case RegisteredType():
-            yield _step(registered_types.register_type, record.name, TypeCode(code=record.code))
+            yield _bind_command(registered_types.register_type, record.name, TypeCode(code=record.code))
         case _:
             return
 
 
-def _resource(target: TargetState, view: ClusterView, record: ResourceSpec) -> NewResource:
+def _resource(target: RevertTarget, view: ClusterView, record: ResourceSpec) -> NewResource:
     return NewResource(
         name=record.name,
         group=record.group,
@@ -218,7 +218,7 @@ def _receiver(view: ClusterView, record: AlertReceiver, change_context: ChangeCo
     return alerts.create_receiver(view, NewAlertReceiver(**fields), change_context)
 
 
-def _change_object(target: TargetState, now: Value, wanted: Value) -> Iterator[Step]:
+def _change_object(target: RevertTarget, now: Value, wanted: Value) -> Iterator[RevertCommand]:
     if now == wanted:
         return
     match now, wanted:
@@ -229,7 +229,7 @@ def _change_object(target: TargetState, now: Value, wanted: Value) -> Iterator[S
         case GroupSpec(), GroupSpec():
             yield from _change_group(target, now, wanted)
         case GroupSetSpec(), GroupSetSpec():
-            yield lambda view, change_context: group_sets.change_set(
+            yield lambda view, change_context: group_sets.change_group_set(
                 view, now.id, _set_request(view, wanted), change_context
             )
         case QuorumSpec(), QuorumSpec():
@@ -238,28 +238,30 @@ def _change_object(target: TargetState, now: Value, wanted: Value) -> Iterator[S
                 dynamic_votes=wanted.dynamic_votes,
                 lower_priority_node=str(wanted.lower_priority_node or ""),
             )
-            yield _step(quorum.set_quorum, settings, ())
+            yield _bind_command(quorum.set_quorum, settings, ())
         case FenceDevice(), FenceDevice():
             parameters = _differing_entries(now.parameters, wanted.parameters)
             parameters |= dict.fromkeys(now.secrets.keys() - wanted.secrets.keys())
-            others = {name: getattr(wanted, name) for name in fencing.SETTINGS}
+            others = {name: getattr(wanted, name) for name in fencing.DEVICE_SETTING_NAMES}
             plugs = {node_name(target.view, int(node)): plug for node, plug in wanted.plugs.items()}
-            yield _step(fencing.change_device, now.name, FenceChange(parameters=parameters, plugs=plugs, **others))
+            yield _bind_command(
+                fencing.change_device, now.name, FenceChange(parameters=parameters, plugs=plugs, **others)
+            )
         case AlertReceiver(), AlertReceiver():
-            yield _step(
+            yield _bind_command(
                 alerts.change_receiver,
                 now.name,
                 AlertReceiverChange(
                     secrets=dict.fromkeys(now.secrets.keys() - wanted.secrets.keys()),
-                    **{name: getattr(wanted, name) for name in alerts.SETTINGS},
+                    **{name: getattr(wanted, name) for name in alerts.RECEIVER_SETTING_NAMES},
                 ),
             )
         case CheckSpec(), CheckSpec():
-            yield _step(checks.change_check, now.name, CheckChange(**checks.settings_of(wanted)))
+            yield _bind_command(checks.change_check, now.name, CheckChange(**checks.check_settings_dict(wanted)))
         case RegisteredType(), RegisteredType():
-            yield _step(registered_types.register_type, now.name, TypeCode(code=wanted.code))
+            yield _bind_command(registered_types.register_type, now.name, TypeCode(code=wanted.code))
         case FaultDomainTree(), FaultDomainTree():
-            yield _step(fault_domains.restore_fault_domains, wanted)
+            yield _bind_command(fault_domains.restore_fault_domains, wanted)
         case NetworkSpec(), NetworkSpec():
             yield from _network(target.view, now, wanted)
         case ResourceSpec(), ResourceSpec():
@@ -268,46 +270,46 @@ def _change_object(target: TargetState, now: Value, wanted: Value) -> Iterator[S
             return
 
 
-def _change_cluster(now: ClusterSpec, wanted: ClusterSpec) -> Iterator[Step]:
+def _change_cluster(now: ClusterSpec, wanted: ClusterSpec) -> Iterator[RevertCommand]:
     values = _differing(now, wanted, CLUSTER_PROPERTIES)
     if values:
-        yield _step(cluster.change_cluster, PropertyChange(properties=values))
+        yield _bind_command(cluster.change_cluster, PropertyChange(properties=values))
     if now.name != wanted.name:
-        yield _step(cluster.rename_cluster, NewName(name=wanted.name))
+        yield _bind_command(cluster.rename_cluster, NewName(name=wanted.name))
 
 
-def _change_node(now: NodeSpec, wanted: NodeSpec) -> Iterator[Step]:
+def _change_node(now: NodeSpec, wanted: NodeSpec) -> Iterator[RevertCommand]:
     if now.name != wanted.name:
-        yield _step(nodes.rename_node, str(now.node), NewName(name=wanted.name))
+        yield _bind_command(nodes.rename_node, str(now.node), NewName(name=wanted.name))
     values = _differing(now, wanted, NODE_PROPERTIES)
     if values:
-        yield _step(node_properties.change_node, str(now.node), PropertyChange(properties=values))
+        yield _bind_command(node_properties.change_node, str(now.node), PropertyChange(properties=values))
 
 
-def _change_group(target: TargetState, now: GroupSpec, wanted: GroupSpec) -> Iterator[Step]:
+def _change_group(target: RevertTarget, now: GroupSpec, wanted: GroupSpec) -> Iterator[RevertCommand]:
     if now.name != wanted.name:
-        yield _step(groups.rename_group, now.id, NewName(name=wanted.name))
+        yield _bind_command(groups.rename_group, now.id, NewName(name=wanted.name))
     values = _differing(now, wanted, GROUP_PROPERTIES)
     if now.preferred_owners != wanted.preferred_owners:
         values["preferred_owners"] = list(_nodes(target.view, wanted.preferred_owners))
     if values:
-        yield _step(groups.change_group, now.id, PropertyChange(properties=values))
+        yield _bind_command(groups.change_group, now.id, PropertyChange(properties=values))
     if now.depends_on != wanted.depends_on:
         yield _group_dependency(wanted)
 
 
-def _change_resource(target: TargetState, now: ResourceSpec, wanted: ResourceSpec) -> Iterator[Step]:
+def _change_resource(target: RevertTarget, now: ResourceSpec, wanted: ResourceSpec) -> Iterator[RevertCommand]:
     if now.name != wanted.name:
-        yield _step(resources.rename_resource, now.id, NewName(name=wanted.name))
+        yield _bind_command(resources.rename_resource, now.id, NewName(name=wanted.name))
     if now.group != wanted.group:
-        yield _step(resource_moves.move_to_group, now.id, MoveResourceRequest(group=wanted.group))
+        yield _bind_command(resource_moves.move_to_group, now.id, MoveResourceRequest(group=wanted.group))
     yield lambda view, change_context: resource_writing.change_resource(
         view, now.id, _resource_change(target, view, now, wanted), change_context
     )
-    yield from _checkpoints(now.id, now.checkpoints, wanted.checkpoints)
+    yield from _restore_checkpoints(now.id, now.checkpoints, wanted.checkpoints)
 
 
-def _group_dependency(wanted: GroupSpec) -> Step:
+def _group_dependency(wanted: GroupSpec) -> RevertCommand:
     return lambda view, change_context: group_sets.set_group_dependency(
         view, wanted.id, GroupDependencyRequest(depends_on=_group_expression(view, wanted.depends_on)), change_context
     )
@@ -323,40 +325,44 @@ def _set_request(view: ClusterView, wanted: GroupSetSpec) -> GroupSetRequest:
 
 
 def _group_expression(view: ClusterView, expression: Expression) -> str:
-    return format_dependency(expression, lambda own: group_sets.provider_name(view, own))
+    return format_dependency(expression, lambda own: group_sets.group_or_set_name(view, own))
 
 
-def _network(view: ClusterView, now: NetworkSpec, wanted: NetworkSpec) -> Iterator[Step]:
+def _network(view: ClusterView, now: NetworkSpec, wanted: NetworkSpec) -> Iterator[RevertCommand]:
     values = _differing(now, wanted, NETWORK_PROPERTIES)
     parts = [values]
     if wanted.auto_metric and "metric" in values:  # writing a metric turns auto_metric off
         parts = [{name: value for name, value in values.items() if name != "auto_metric"}, {"auto_metric": True}]
     for part in parts:
         if part:
-            yield _step(networks.change_network, now.id, PropertyChange(properties=part))
+            yield _bind_command(networks.change_network, now.id, PropertyChange(properties=part))
     if now.name != wanted.name:
-        yield _step(networks.rename_network, now.id, NewName(name=wanted.name))
+        yield _bind_command(networks.rename_network, now.id, NewName(name=wanted.name))
     before, after = now.interface_descriptions, wanted.interface_descriptions
     for network_status in network_statuses(view):
         for interface in network_status.interfaces if network_status.network.id == now.id else ():
             text = after.get(interface.node, "")
             if before.get(interface.node, "") != text:
                 described = PropertyChange(properties={"description": text})
-                yield _step(networks.change_interface, interface_name(view, now, interface), described)
+                yield _bind_command(networks.change_interface, interface_name(view, now, interface), described)
 
 
-def _checkpoints(own: str, now: tuple[Checkpoint, ...], wanted: tuple[Checkpoint, ...]) -> Iterator[Step]:
+def _restore_checkpoints(
+    own: str, now: tuple[Checkpoint, ...], wanted: tuple[Checkpoint, ...]
+) -> Iterator[RevertCommand]:
     """Yield the commands that restore a resource's checkpoint definitions, with their previous ids."""
     for point in now:
         if point not in wanted:
-            yield _step(checkpoints.remove_checkpoint, own, point.id)
+            yield _bind_command(checkpoints.remove_checkpoint, own, point.id)
     for point in wanted:
         if point not in now:
             new = NewCheckpoint(path=point.path, secret=point.secret)
-            yield _step(checkpoints.add_checkpoint, own, new, new_id=point.id)
+            yield _bind_command(checkpoints.add_checkpoint, own, new, new_id=point.id)
 
 
-def _resource_change(target: TargetState, view: ClusterView, now: ResourceSpec, wanted: ResourceSpec) -> ResourceChange:
+def _resource_change(
+    target: RevertTarget, view: ClusterView, now: ResourceSpec, wanted: ResourceSpec
+) -> ResourceChange:
     changed = _differing_entries(now.properties, wanted.properties)
     changed |= dict.fromkeys(now.secrets.keys() - wanted.secrets.keys())
     return ResourceChange(
@@ -383,7 +389,7 @@ def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
     return tuple(node_name(view, node) if node in view.nodes else str(node) for node in numbers)
 
 
-def _expression(target: TargetState, view: ClusterView, expression: Expression) -> str:
+def _expression(target: RevertTarget, view: ClusterView, expression: Expression) -> str:
     """Format a dependency expression with current resource names, or the recorded names of deleted resources."""
 
     def name(own: str) -> str:

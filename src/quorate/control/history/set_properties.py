@@ -11,10 +11,10 @@ from typing import Final
 
 from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_resource
-from quorate.control.execution.names import unknown_input
+from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
@@ -35,25 +35,27 @@ from quorate.schema.resources import ResourceChange
 _COMMANDS: Final = {
     "node": node_properties.change_node,
     "group": groups.change_group,
-    "set": group_sets.change_set_properties,
+    "set": group_sets.change_group_set_properties,
     "network": networks.change_network,
     "interface": networks.change_interface,
 }
 """The command that sets common properties, for each kind of object that has only common properties."""
 
 
-def type_violations(view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest) -> dict[str, list[Problem]]:
+def validate_resource_properties(
+    view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest
+) -> dict[str, list[Problem]]:
     """Have the resource types validate the new properties, and return the problems by resource name.
 
     This can take seconds, so run it in a thread.
     """
     return {
         name: resource_writing.validate_with_type(types, spec.name, spec.type, given, spec)
-        for name, spec, given in changed_resources(view, types, request)
+        for name, spec, given in resource_property_changes(view, types, request)
     }
 
 
-def changed_resources(
+def resource_property_changes(
     view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest
 ) -> list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]:
     """Return (requested name, spec, properties) for each resource whose type-specific properties the request sets."""
@@ -63,7 +65,7 @@ def changed_resources(
         if len(unknown) >= MAX_PROBLEMS:  # the request will be refused
             break
         spec = find_resource(view, one.name, unknown) if one.kind == "resource" else None
-        if spec is not None and (given := _resource(view, one, types).properties):
+        if spec is not None and (given := _split_resource_properties(view, one, types).properties):
             found.append((one.name, spec, given))
     return found
 
@@ -107,10 +109,10 @@ def set_properties(
     if not combined.writes:
         return replace(made, guards=())
     detail = "; ".join(
-        f"{_title(one)}: {', '.join(f'{n}={v}' for n, v in sorted(_shown(view, one, change_context).items()))}"
+        f"{_title(one)}: {', '.join(f'{n}={v}' for n, v in sorted(_masked_properties(view, one, change_context).items()))}"
         for one in request.objects
     )
-    return audited(made, change_context, "set", "several", detail)
+    return with_audit(made, change_context, "set", "several", detail)
 
 
 def _change(
@@ -120,14 +122,14 @@ def _change(
     if one.kind == "cluster":
         return cluster.change_cluster(view, request, change_context)
     if one.kind == "resource":
-        change = _resource(view, one, change_context.types)
+        change = _split_resource_properties(view, one, change_context.types)
         return resource_writing.change_resource(view, one.name, change, change_context, violations=violations)
     if one.kind not in _COMMANDS:
-        raise Refused([unknown_input("class", one.kind, ("cluster", "resource", *_COMMANDS), "kind")])
+        raise Refused([unknown_value_error("class", one.kind, ("cluster", "resource", *_COMMANDS), "kind")])
     return _COMMANDS[one.kind](view, one.name, request, change_context)
 
 
-def _resource(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalogue) -> ResourceChange:
+def _split_resource_properties(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalogue) -> ResourceChange:
     """Split a resource's properties into common and type-specific ones. A common name takes precedence."""
     manifest = _manifest(view, one, types)
 
@@ -141,7 +143,9 @@ def _resource(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalo
     )
 
 
-def _shown(view: ClusterView, one: ObjectPropertiesRequest, change_context: ChangeContext) -> dict[str, PropertyValue]:
+def _masked_properties(
+    view: ClusterView, one: ObjectPropertiesRequest, change_context: ChangeContext
+) -> dict[str, PropertyValue]:
     manifest = _manifest(view, one, change_context.types) if one.kind == "resource" else None
     secrets = {n for n in one.properties if manifest is not None and (d := manifest.find(n)) is not None and d.secret}
     return {name: "(set)" if name in secrets else value for name, value in one.properties.items()}

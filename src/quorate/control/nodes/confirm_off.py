@@ -10,8 +10,8 @@ then either comes too late and is refused, or is removed together with the suspi
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
-from quorate.control.execution.lookup import find_node, require
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.fencing.required_proof import groups_that_need_proof
 from quorate.core.network.blocked_heartbeats import possibly_down
@@ -25,14 +25,14 @@ from quorate.model.records import guard
 from quorate.schema.nodes import ConfirmOffRequest
 
 
-def confirm_off(
-    view: ClusterView, name: str, request: ConfirmOffRequest, heard: frozenset[int], change_context: ChangeContext
+def confirm_node_off(
+    view: ClusterView, name: str, request: ConfirmOffRequest, reachable: frozenset[int], change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Record that an operator has verified that the unreachable node is powered off.
 
-    `heard` contains the nodes whose heartbeats the node handling the request currently receives.
+    `reachable` contains the nodes whose heartbeats the node handling the request currently receives.
     """
-    node = require(find_node, view, name)
+    node = find_or_refuse(find_node, view, name)
     member = view.authority.members.get(node.node)
     record = member.record if member is not None else None
     done = ChangeResult(id=str(node.node), name=node.name)
@@ -42,7 +42,7 @@ def confirm_off(
     problems: list[Problem] = []
     if request.name.casefold() != node.name.casefold():
         problems.append(error("name_differs", where="name", given=quoted(request.name), node=node.name))
-    problems += _alive_problems(view, node, record, heard)
+    problems += _alive_problems(view, node, record, reachable)
     if problems:
         raise Refused(problems)
     attestation = Attestation(
@@ -57,27 +57,31 @@ def confirm_off(
         wanted = replace(record, suspicion=replace(record.suspicion, attestation=attestation))
         detail = f"incarnation {record.incarnation}, suspicion {record.suspicion.id}"
     change = Transaction((guard(keys.member(node.node), member),), (put(keys.member(node.node), wanted),), done)
-    return audited(change, change_context, "confirm-off", "node", detail)
+    return with_audit(change, change_context, "confirm-off", "node", detail)
 
 
-def _alive_problems(view: ClusterView, node: NodeSpec, record: MemberRecord, heard: frozenset[int]) -> list[Problem]:
+def _alive_problems(
+    view: ClusterView, node: NodeSpec, record: MemberRecord, reachable: frozenset[int]
+) -> list[Problem]:
     found: list[Problem] = []
     if record.state == "up" and record.suspicion is None:
         found.append(error("node_not_suspected", where="node", node=node.name))
     # The last records of nodes that were lost together still say that they hear each other.
-    if node.node in heard or any(_hears(view, n, node.node) for n in view.authority.up().keys() & heard):
+    if node.node in reachable or any(
+        _receives_heartbeats(view, n, node.node) for n in view.authority.up().keys() & reachable
+    ):
         found.append(error("node_is_heard", where="node", node=node.name))
-    elif record.state == "up" and _is_up_but_silent(view, node.node):
+    elif record.state == "up" and _is_up_without_heartbeats(view, node.node):
         found.append(error("node_is_alive", where="node", node=node.name, port=node.heartbeat_port))
     return found
 
 
-def _is_up_but_silent(view: ClusterView, node: int) -> bool:
+def _is_up_without_heartbeats(view: ClusterView, node: int) -> bool:
     """Return True if the node has long kept its membership although its heartbeats are lost, so it must be alive."""
     return node not in possibly_down(view) and any(sender == node for _, sender in view.blocked_pairs)
 
 
-def _hears(view: ClusterView, receiver: int, sender: int) -> bool:
+def _receives_heartbeats(view: ClusterView, receiver: int, sender: int) -> bool:
     known, member = view.paths.get(receiver), view.authority.members[receiver].record
     if known is None or known.record.incarnation != member.incarnation:
         return False

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.group_state import assignment_of
-from quorate.control.execution.lookup import find_node, find_resource, require
-from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.lookup import find_node, find_or_refuse, find_resource
+from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes.pause_drain_stop import drain_node
 from quorate.core.drills import active_drill, drill_sentence
@@ -27,15 +27,15 @@ from quorate.schema.drills import DrilledGroupView, DrillList, DrillView, NewDri
 from quorate.schema.nodes import DrainRequest
 
 
-def requested_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Drill:
+def build_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Drill:
     """Build the store record for a failover drill request. Raises Refused if its target does not exist."""
     node, resource = 0, ""
     if request.kind == "crash":
-        spec = require(find_resource, view, request.target)
+        spec = find_or_refuse(find_resource, view, request.target)
         assignment = assignment_of(view, spec.group)
         node, resource = assignment.owner if assignment is not None else 0, spec.id
     else:
-        node = require(find_node, view, request.target).node
+        node = find_or_refuse(find_node, view, request.target).node
     return Drill(
         id=change_context.audit_id,
         kind=request.kind,
@@ -48,13 +48,13 @@ def requested_drill(view: ClusterView, request: NewDrill, change_context: Change
 
 def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Request a failover drill. The coordinator injects the failure within seconds, if that is still safe."""
-    drill = requested_drill(view, request, change_context)
+    drill = build_drill(view, request, change_context)
     if (other := active_drill(view)) is not None:
         raise Refused([error("drill_under_way", where="drill", id=other.id)])
     key = keys.DRILL + drill.id
     done = ChangeResult(id=drill.id, name=request.target)
     change = Transaction((guard(key, None),), (put(key, drill),), done)
-    return audited(change, change_context, f"drill-{drill.kind}", "resource" if drill.resource else "node")
+    return with_audit(change, change_context, f"drill-{drill.kind}", "resource" if drill.resource else "node")
 
 
 def preview_drill(
@@ -64,7 +64,7 @@ def preview_drill(
 
     `violations`, the problems that would prevent the drill now, are returned as warnings.
     """
-    drill = requested_drill(view, request, change_context)
+    drill = build_drill(view, request, change_context)
     writes: tuple[Write, ...]
     match drill.kind:
         case "drain":
@@ -87,13 +87,13 @@ def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> T
     change = Transaction(
         (guard(key, known),), (put(key, replace(known.record, stop=True)),), ChangeResult(id=name, name=name)
     )
-    return audited(change, change_context, "stop", "drill")
+    return with_audit(change, change_context, "stop", "drill")
 
 
-def until_drill_ended(drill_id: str) -> Condition:
+def until_drill_ended(drill_id: str) -> WaitCondition:
     """Return a wait condition that is met when a failover drill succeeds, and fails if it ends otherwise."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.drills.get(drill_id)
         if known is None or known.record.state in ACTIVE:
             return "pending"
@@ -106,7 +106,7 @@ def list_drills(context: ReadContext) -> DrillList:
     """Return the recorded failover drills, newest first."""
     view = context.view
     found = [_view(view, known.record) for _, known in sorted(view.drills.items(), reverse=True)]
-    return DrillList(as_of=as_of(context), drills=tuple(found))
+    return DrillList(as_of=cache_freshness(context), drills=tuple(found))
 
 
 def _view(view: ClusterView, drill: Drill) -> DrillView:

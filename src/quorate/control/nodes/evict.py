@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
-from quorate.control.execution.lookup import find_node, require
+from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.fencing.required_proof import groups_that_need_proof
@@ -29,7 +29,7 @@ def evict_node(
     view: ClusterView, name: str, request: EvictRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Request the eviction of a node: its groups move away, the node leaves, and then its records are deleted."""
-    node = require(find_node, view, name)
+    node = find_or_refuse(find_node, view, name)
     intent = view.node_intent(node.node)
     known = intent.eviction
     if known is not None and known.force >= request.force:
@@ -41,7 +41,7 @@ def evict_node(
         if vote_obstacle(view, node.node):
             problems.append(error("store_would_lose_majority", where="node", node=node.name))
         problems += _proof_problems(view, node)
-        problems += _group_problems(view, node, force=request.force)
+        problems += _unmovable_group_problems(view, node, force=request.force)
     if has_errors(problems):
         raise Refused(problems)
     if view.cluster_certificate is not None and view.cluster_certificate.record.from_site:
@@ -72,7 +72,7 @@ def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
     return [error("group_waits_for_proof", where="node", group=name, node=node.name) for name in names]
 
 
-def _group_problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem]:
+def _unmovable_group_problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem]:
     """Return a problem for each group that cannot leave the node, and for each resource that can run only there."""
     found: list[Problem] = []
     if node.node in view.authority.up():

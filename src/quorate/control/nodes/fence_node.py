@@ -6,9 +6,9 @@ and then verify it in the usual way.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.context import Context
-from quorate.control.execution.lookup import find_node, require
+from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.fencing.targets import agent_parameters, fence_action, fence_levels
 from quorate.core.view.cluster_view import ClusterView
@@ -26,13 +26,13 @@ def record_fence_request(
 
     `acting_node` is the node that will call the fence agents. It cannot fence itself.
     """
-    node = require(find_node, view, name)
+    node = find_or_refuse(find_node, view, name)
     problems = [] if fence_levels(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
     problems += [error("fence_of_own_node", where="node", node=node.name)] if node.node == acting_node else []
     if problems:
         raise Refused(problems)
     result = ChangeResult(id=str(node.node), name=node.name)
-    return audited(Transaction(guards=(), writes=(), result=result), change_context, "fence", "node")
+    return with_audit(Transaction(guards=(), writes=(), result=result), change_context, "fence", "node")
 
 
 async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:

@@ -1,6 +1,6 @@
 """Let a machine join the cluster as a node (design §8).
 
-`enroll` is an ordinary command, except that it also gets the token's record, because tokens are not cached. The
+`enroll_node` is an ordinary command, except that it also gets the token's record, because tokens are not cached. The
 transaction guards this record, so two machines with the same token cannot both get a number. A machine that repeats its
 request gets the same number again. After the transaction, a `Signer` signs the new node's certificates.
 """
@@ -11,10 +11,10 @@ import ipaddress
 import math
 from typing import Final, Literal
 
-from quorate.control.cluster.replace_keys import newest_key_number
+from quorate.control.cluster.replace_keys import latest_key_generation
 from quorate.control.execution.change import ChangeContext, Transaction, no_change, put, with_audit_record
 from quorate.control.execution.credentials import valid_credentials
-from quorate.control.execution.names import name_problems, name_taken
+from quorate.control.execution.names import name_in_use_error, name_problems
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
 from quorate.core.explain.remedies import step_to_install
@@ -33,7 +33,7 @@ from quorate.wire.join_token import SECRET_BYTES, secret_hash
 MAX_NODES: Final = 64
 MAX_CLOCK_SKEW_S: Final = 23 * 3600
 """The maximum clock skew. A new certificate is backdated by 24 hours, so with more skew a node would reject it."""
-LATEST_TIME_S: Final = 2e11
+MAX_FORMATTABLE_TIME_S: Final = 2e11
 """The highest Unix time that error messages format. Python cannot format a time after the year 9999."""
 MAX_PORT: Final = 65_535
 
@@ -55,7 +55,7 @@ def token_key(secret_hex: str) -> str:
     return keys.TOKEN + secret_hash(secret[:SECRET_BYTES])
 
 
-def enroll(
+def enroll_node(
     view: ClusterView,
     request: EnrolmentRequest,
     token: KeyValue | None,
@@ -71,13 +71,16 @@ def enroll(
         known = view.nodes.get(record.node)
         if known is None:
             raise Refused([error("token_of_removed_node", where="token")])
-        if record.keys_number < newest_key_number(view):
+        if record.keys_number < latest_key_generation(view):
             # The response contains the shared keys, and an evicted node could replay a request that it once handled.
             raise Refused([error("token_refused", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
-    author, request = author_guards(view, record, change_context.at_s), with_detected_networks(cluster.record, request)
-    problems = joining_problems(view, cluster.record, request, change_context.at_s)
-    problems += time_problems(record, request.time_s, change_context.at_s)
+    author, request = (
+        token_creator_guards(view, record, change_context.at_s),
+        with_detected_networks(cluster.record, request),
+    )
+    problems = validate_join_request(view, cluster.record, request, change_context.at_s)
+    problems += expiry_and_skew_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     if problems:
@@ -108,7 +111,7 @@ def enroll(
     return replace(change, guards=(*change.guards, *author))
 
 
-def author_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
+def token_creator_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
     """Return guards that fail if a join token's creator loses access. Raises Refused if that has happened."""
     if not token.credential:
         return ()
@@ -118,7 +121,7 @@ def author_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[G
     return (found,)
 
 
-def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:
+def expiry_and_skew_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:
     """Return problems if a join token has expired at `at_s`, or if the joining machine's clock is too far off."""
     problems = []
     if token.expires_s < at_s:
@@ -126,14 +129,16 @@ def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Pro
             error("token_expired", where="token", at=format_rfc3339(token.expires_s), now=format_rfc3339(at_s))
         )
     if machine_s and not abs(machine_s - at_s) <= MAX_CLOCK_SKEW_S:
-        now = format_rfc3339(machine_s) if 0 < machine_s < LATEST_TIME_S else "an impossible time"
+        now = format_rfc3339(machine_s) if 0 < machine_s < MAX_FORMATTABLE_TIME_S else "an impossible time"
         problems.append(error("clock_differs", where="clock", now=now, cluster=format_rfc3339(at_s)))
     return problems
 
 
-def joining_problems(view: ClusterView, cluster: ClusterSpec, request: EnrolmentRequest, at_s: float) -> list[Problem]:
+def validate_join_request(
+    view: ClusterView, cluster: ClusterSpec, request: EnrolmentRequest, at_s: float
+) -> list[Problem]:
     """Return the problems that prevent a machine from joining now. Its token and CSR are checked elsewhere."""
-    problems = _delay_problems(view, cluster, at_s)
+    problems = _recent_eviction_problems(view, cluster, at_s)
     offered = Software(version=request.version, release=request.release, lowest_release=request.lowest_release)
     why = incompatibility(view, cluster.next_node, offered)
     if why:
@@ -158,7 +163,7 @@ def check_token(
         raise Refused([error("token_refused", where="token")])
     if record.revoked_at and not record.used_by:
         raise Refused([error("token_revoked", where="token", at=record.revoked_at)])
-    if not record.used_by and record.keys_number < newest_key_number(view):
+    if not record.used_by and record.keys_number < latest_key_generation(view):
         # An evicted machine may know the token: it may have created it, or a joining machine may have sent it there.
         raise Refused([error("token_older_than_keys", where="token")])
     if record.use != use:
@@ -207,7 +212,7 @@ def _enrolled(view: ClusterView, cluster: ClusterSpec, node: NodeSpec) -> JoinRe
     return JoinResult(node=node, cluster=cluster, nodes=(*others, node))
 
 
-def _delay_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> list[Problem]:
+def _recent_eviction_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> list[Problem]:
     """Refuse a join within `add_evict_delay_s` after the last eviction (behaviours 02 §5.1).
 
     The remaining time is capped at that delay, because node clocks can differ.
@@ -241,7 +246,7 @@ def _name_problems(view: ClusterView, name: str) -> list[Problem]:
     problems = name_problems(name, "name", host=True)
     holder = next((k.record for k in view.nodes.values() if k.record.name.casefold() == name.casefold()), None)
     if holder is not None and holder.node in view.authority.up():
-        problems.append(name_taken("node", name, "name"))
+        problems.append(name_in_use_error("node", name, "name"))
     elif holder is not None:
         problems.append(error("name_of_lost_node", where="name", node=holder.name))
     return problems

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Final, Literal
 
-from quorate.control.cluster.replace_keys import newest_key_number
+from quorate.control.cluster.replace_keys import latest_key_generation
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit_record
 from quorate.control.execution.context import Context
 from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.executor import read_store
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import unknown_name_error
 from quorate.control.execution.read_context import api_addresses, format_rfc3339
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -25,7 +25,7 @@ from quorate.model.records import KeyValue, Unchanged, guard
 from quorate.schema.tokens import NewToken, TokenList, TokenRequest, TokenState, TokenView
 from quorate.wire.join_token import JoinToken, encode_token, secret_hash
 
-MAX_TOKEN_HOURS: Final = 24 * 30
+MAX_TOKEN_TTL_HOURS: Final = 24 * 30
 TOKEN_ID_LENGTH: Final = 12
 
 
@@ -43,8 +43,8 @@ def create_token(
     `credential` identifies its creator's certificate or password. The token is revoked together with that.
     """
     hours = request.hours
-    if not 1 <= hours <= MAX_TOKEN_HOURS:
-        raise Refused([error("token_hours", where="hours", hours=hours, most=MAX_TOKEN_HOURS)])
+    if not 1 <= hours <= MAX_TOKEN_TTL_HOURS:
+        raise Refused([error("token_hours", where="hours", hours=hours, most=MAX_TOKEN_TTL_HOURS)])
     expires_s = int(change_context.at_s) + hours * 3600
     token_text = encode_token(JoinToken(api_addresses(view), fingerprint, secret, expires_s))
     key = keys.TOKEN + secret_hash(secret)
@@ -54,7 +54,7 @@ def create_token(
         expires_s=expires_s,
         use=use,
         author=change_context.author,
-        keys_number=newest_key_number(view),
+        keys_number=latest_key_generation(view),
         credential=credential,
     )
     token_id = secret_hash(secret)[:TOKEN_ID_LENGTH]
@@ -85,7 +85,7 @@ async def find_token_key(context: Context, id_prefix: str) -> str:
     if len(found) > 1:
         raise Refused([error("token_ambiguous", where="token", count=len(found), token=quoted(id_prefix))])
     if not found:
-        raise Refused([unknown_name("token", id_prefix, names, "token")])
+        raise Refused([unknown_name_error("token", id_prefix, names, "token")])
     return found[0]
 
 
@@ -128,7 +128,7 @@ def _view(view: ClusterView, item: KeyValue, valid: Container[str], now_s: float
     if record is None:
         return TokenView(id=token_id, state="damaged")
     state: TokenState = "expired" if record.expires_s < now_s else "open"
-    if state == "open" and record.keys_number < newest_key_number(view):
+    if state == "open" and record.keys_number < latest_key_generation(view):
         state = "outdated"
     if record.revoked_at or (state == "open" and record.credential and record.credential not in valid):
         state = "revoked"

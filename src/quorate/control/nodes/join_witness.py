@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import ipaddress
 
-from quorate.control.cluster.replace_keys import newest_key_number
+from quorate.control.cluster.replace_keys import latest_key_generation
 from quorate.control.execution.change import ChangeContext, Transaction, delete, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems
-from quorate.control.nodes.join import author_guards, check_token, time_problems
+from quorate.control.nodes.join import check_token, expiry_and_skew_problems, token_creator_guards
 from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -24,7 +24,7 @@ from quorate.model.records import KeyValue, Unchanged, guard
 from quorate.model.security.shared_keys import KeyStatus
 
 
-class WitnessedCluster(Value, frozen=True, kw_only=True):
+class WitnessEnrollmentResult(Value, frozen=True, kw_only=True):
     """The result of enrolling a witness host: the cluster that it now serves."""
 
     cluster_id: str
@@ -39,7 +39,7 @@ def enroll_witness(
     token: KeyValue | None,
     key_hash: str | None,
     change_context: ChangeContext,
-) -> Transaction[WitnessedCluster]:
+) -> Transaction[WitnessEnrollmentResult]:
     """Record a new witness host, and mark its token as used.
 
     Raises Refused with everything that prevents the enrollment. A machine that repeats its request gets the same
@@ -49,20 +49,20 @@ def enroll_witness(
         raise Refused([error("cluster_not_formed")])
     cluster = view.cluster.record
     token, record = check_token(view, token, "witness", key_hash)
-    result = WitnessedCluster(
+    result = WitnessEnrollmentResult(
         cluster_id=cluster.id,
         cluster_name=cluster.name,
         profile=cluster.profile,
-        nodes=tuple(witnessed_node(known.record) for _, known in sorted(view.nodes.items())),
+        nodes=tuple(node_info_for_witness(known.record) for _, known in sorted(view.nodes.items())),
     )
     previous = view.witnesses.get(key_hash or "")
     if record.used_by:
-        if previous is None or not _gets_keys(view, previous.record):
+        if previous is None or not _may_receive_keys(view, previous.record):
             raise Refused([error("token_of_former_witness", where="token")])
         return no_change(result)
-    author = author_guards(view, record, change_context.at_s)
+    author = token_creator_guards(view, record, change_context.at_s)
     problems = name_problems(request.name, "name", host=True) + _address_problems(view, request)
-    problems += time_problems(record, request.time_s, change_context.at_s)
+    problems += expiry_and_skew_problems(record, request.time_s, change_context.at_s)
     problems += version_change_problems(etcd_versions(view), request.name, request.etcd)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
@@ -81,7 +81,7 @@ def enroll_witness(
     used = replace(record, used_by=key_hash, used_at=change_context.at)
     key = keys.WITNESS + key_hash
     enrolled = EnrolledWitness(
-        name=request.name, address=request.address, peer_port=request.peer_port, keys_number=newest_key_number(view)
+        name=request.name, address=request.address, peer_port=request.peer_port, keys_number=latest_key_generation(view)
     )
     # A previous witness host with this address is another machine, or this one with a key that it has lost.
     replaced = [
@@ -101,7 +101,7 @@ def enroll_witness(
     )  # fmt: skip
 
 
-def witnessed_node(spec: NodeSpec) -> WitnessedNode:
+def node_info_for_witness(spec: NodeSpec) -> WitnessedNode:
     """Return the fields of a node's spec that a witness host needs: its name, addresses, ports and public key."""
     return WitnessedNode(
         node=spec.node,
@@ -114,7 +114,7 @@ def witnessed_node(spec: NodeSpec) -> WitnessedNode:
     )
 
 
-def record_witness_keys(
+def record_witness_key_status(
     view: ClusterView, key_hash: str | None, key_status: KeyStatus, change_context: ChangeContext
 ) -> Transaction[EnrolledWitness]:
     """Record a witness host's progress in rotating the shared keys.
@@ -125,7 +125,7 @@ def record_witness_keys(
     known = view.witnesses.get(key_hash or "")
     if known is None:
         raise Refused([error("witness_unknown", where="certificate_request")])
-    if not _gets_keys(view, known.record):
+    if not _may_receive_keys(view, known.record):
         raise Refused([error("witness_outdated", where="certificate_request", witness=known.record.name)])
     known_status, key = view.key_statuses.get(QUORUM_VOTER), keys.status(QUORUM_VOTER, "keys")
     if not is_active_witness(view, key_hash or "") or (known_status is not None and known_status.record == key_status):
@@ -139,7 +139,7 @@ def is_active_witness(view: ClusterView, key_hash: str) -> bool:
     return known is not None and known.record.endpoint == view.quorum_spec.path
 
 
-def _gets_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
+def _may_receive_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
     """Return True if a witness host may receive the current shared keys, which give access to the store.
 
     A machine that is no longer the witness host, or never was, loses its access at the next key rotation.
@@ -147,7 +147,7 @@ def _gets_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
     spec = view.quorum_spec
     votes = bool(spec.member) or spec.model in MEMBER_MODELS
     is_named = votes and spec.kind == "witness" and spec.path == witness.endpoint
-    return is_named or witness.keys_number == newest_key_number(view)
+    return is_named or witness.keys_number == latest_key_generation(view)
 
 
 def _address_problems(view: ClusterView, request: WitnessRequest) -> list[Problem]:

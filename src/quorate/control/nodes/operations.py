@@ -12,7 +12,7 @@ from typing import assert_never
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
-from quorate.control.execution.read_context import as_of, format_rfc3339
+from quorate.control.execution.read_context import cache_freshness, format_rfc3339
 from quorate.control.groups.move import cancel_move
 from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.core.membership.upgrade_order import pending_upgrade
@@ -28,7 +28,7 @@ from quorate.schema.nodes import ResumeRequest
 def list_operations(context: Context) -> OperationList:
     """Return the operations in progress, oldest first."""
     found = sorted(_in_progress(context.view), key=lambda one: one.id)
-    return OperationList(as_of=as_of(context), operations=tuple(found))
+    return OperationList(as_of=cache_freshness(context), operations=tuple(found))
 
 
 def _in_progress(view: ClusterView) -> Iterator[Operation]:

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
-from quorate.control.execution.lookup import find_node, require
-from quorate.control.execution.names import name_problems, name_taken, rename_index_entry
-from quorate.control.groups.durability import with_renamed_node
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.lookup import find_node, find_or_refuse
+from quorate.control.execution.names import name_in_use_error, name_problems, update_name_index
+from quorate.control.groups.durability import specs_after_node_rename
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.versions import software_of
@@ -32,7 +32,7 @@ from quorate.schema.nodes import DrainRequest, ResumeRequest
 
 def pause_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Pause a node. A paused node takes no new groups, but its own groups keep running."""
-    node = require(find_node, view, name)
+    node = find_or_refuse(find_node, view, name)
     intent = view.node_intent(node.node)
     if intent.paused:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
@@ -47,7 +47,7 @@ def resume_node(
 
     The command also cancels a drain of the node, and an eviction that still waits for groups to move away.
     """
-    node = require(find_node, view, name)
+    node = find_or_refuse(find_node, view, name)
     if request.failback not in {"policy", "immediate"}:
         value = quoted(request.failback)
         raise Refused(
@@ -107,7 +107,7 @@ def drain_node(
     return change_node_intent(view, node, wanted, change_context, "drain", operation=change_context.audit_id)
 
 
-RECORDING_PROBLEMS: Final = {
+STOP_ANYWAY_PROBLEM_CODES: Final = {
     *("store_unavailable", "outcome_unknown", "node_down"),
     *("store_full", "store_with_damaged_member", "store_alarm"),
 }
@@ -126,14 +126,14 @@ def rename_node(
     problems += name_problems(request.name, "name", host=True)
     holder = next((k.record for k in view.nodes.values() if k.record.name.casefold() == request.name.casefold()), None)
     if holder is not None and node is not None and holder.node != node.node:
-        problems.append(name_taken("node", request.name, "name"))
+        problems.append(name_in_use_error("node", request.name, "name"))
     if node is None or problems:
         raise Refused(problems)
     if request.name == node.name:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
     key = f"{keys.SPEC_NODE}{node.node}"
-    guards, writes = rename_index_entry("node", str(node.node), node.name, request.name)
-    for spec in with_renamed_node(view, node.name, request.name):
+    guards, writes = update_name_index("node", str(node.node), node.name, request.name)
+    for spec in specs_after_node_rename(view, node.name, request.name):
         guards = (*guards, guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]))
         writes = (*writes, put(keys.SPEC_RESOURCE + spec.id, spec))
     change = Transaction(
@@ -141,17 +141,17 @@ def rename_node(
         (put(key, replace(node, name=request.name)), *writes),
         ChangeResult(id=str(node.node), name=request.name),
     )
-    return audited(change, change_context, "rename", "node", f"it was {node.name}")
+    return with_audit(change, change_context, "rename", "node", f"it was {node.name}")
 
 
 def stop_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop a node cleanly. The groups of the node first move to other nodes."""
-    return _stop(view, _node_that_is_up(view, name), change_context, restart=False)
+    return _stop(view, _find_running_node(view, name), change_context, restart=False)
 
 
 def restart_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop a node cleanly, and restart it with the version that is installed on its machine."""
-    node = _node_that_is_up(view, name)
+    node = _find_running_node(view, name)
     if not software_of(view, node.node).can_restart:
         raise Refused([error("node_cannot_restart", where="node", node=node.name)])
     if view.node_intent(node.node).stopping and not view.node_intent(node.node).restarting:
@@ -161,8 +161,8 @@ def restart_node(view: ClusterView, name: str, change_context: ChangeContext) ->
     return _stop(view, node, change_context, restart=True)
 
 
-def _node_that_is_up(view: ClusterView, name: str) -> NodeSpec:
-    node = require(find_node, view, name)
+def _find_running_node(view: ClusterView, name: str) -> NodeSpec:
+    node = find_or_refuse(find_node, view, name)
     member = view.authority.members.get(node.node)
     if member is None or member.record.state != "up":
         raise Refused([error("node_down", where="node", node=node.name)])
@@ -187,7 +187,7 @@ def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Probl
     Raises Refused if `problems` forbid the stop itself.
     """
     known = view.nodes.get(node)
-    if known is None or {problem.code for problem in problems} - RECORDING_PROBLEMS:
+    if known is None or {problem.code for problem in problems} - STOP_ANYWAY_PROBLEM_CODES:
         raise Refused(problems)
     name = known.record.name
     why = warning("stop_not_recorded", where="node", node=name, why=problems[0].what)

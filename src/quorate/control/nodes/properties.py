@@ -10,7 +10,7 @@ that the other removes.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.group_state import removed_label_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems
@@ -42,13 +42,13 @@ def change_node(
         problems.append(error("no_property_given", where="properties"))
     changed = replace(node, **fields_of(NODE, values)) if node is not None and not has_errors(problems) else None
     if changed is not None and values.keys() & {"site", "fault_domain"}:
-        changed = _place_node(view, changed, site_given="site" in values, problems=problems)
+        changed = _with_fault_domain_path(view, changed, site_given="site" in values, problems=problems)
     if node is None or changed is None or has_errors(problems):
         raise Refused(problems)
     done = ChangeResult(id=str(node.node), name=node.name)
     if changed == node:
         return no_change(replace(done, changed=False))
-    found = weight_problems(view, node) if changed.weight == 0 != node.weight else []
+    found = vote_removal_problems(view, node) if changed.weight == 0 != node.weight else []
     found += removed_label_problems(view, node, changed)
     if has_errors(found):
         raise Refused(found)
@@ -62,10 +62,10 @@ def change_node(
         result=replace(done, warnings=tuple(found)),
     )
     detail = ", ".join(f"{name}={value}" for name, value in sorted(values.items()))
-    return audited(change, change_context, "set", "node", detail)
+    return with_audit(change, change_context, "set", "node", detail)
 
 
-def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
+def vote_removal_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
     """Return an error if removing this node's vote would lose the quorum, or a warning if no spare vote remains.
 
     Other nodes that are already losing their vote are not counted as voters.
@@ -87,7 +87,9 @@ def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
     return []
 
 
-def _place_node(view: ClusterView, wanted: NodeSpec, *, site_given: bool, problems: list[Problem]) -> NodeSpec:
+def _with_fault_domain_path(
+    view: ClusterView, wanted: NodeSpec, *, site_given: bool, problems: list[Problem]
+) -> NodeSpec:
     """Return a node's spec with the full path of fault domains that contain it.
 
     If only a rack or chassis is given, its parents are added. Adds a problem if one of the fault domains already has

@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
-from quorate.control.execution.lookup import duplicate_node_problems, find_node, require
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.lookup import duplicate_node_problems, find_node, find_or_refuse
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.quorum.light_witness_view import may_continue_alone
@@ -28,11 +28,11 @@ from quorate.model.records import guard
 from quorate.schema.nodes import RebuildRequest
 
 
-def rebuild_member(
+def rebuild_etcd_member(
     view: ClusterView, name: str, request: RebuildRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Request that a node's etcd member be rebuilt from the data of the other members."""
-    node = require(find_node, view, name)
+    node = find_or_refuse(find_node, view, name)
     intent = view.node_intent(node.node)
     if intent.rebuild:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
@@ -68,10 +68,10 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
     return found
 
 
-def until_member_rebuilt(node: int) -> Condition:
+def until_member_rebuilt(node: int) -> WaitCondition:
     """Return a condition that is met when the node's new etcd member has a vote and is healthy."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         known = view.nodes.get(node)
         if known is None:
             return "failed"
@@ -81,7 +81,7 @@ def until_member_rebuilt(node: int) -> Condition:
     return check
 
 
-def member_older_problem(name: str, what: str) -> Problem:
+def stale_member_data_error(name: str, what: str) -> Problem:
     """Build the error for an etcd member that must not start, because its data directory was rolled back.
 
     The node reports this error itself when it cannot reach the store.
@@ -89,7 +89,7 @@ def member_older_problem(name: str, what: str) -> Problem:
     return error("store_member_older", where="store", node=name, why=what)
 
 
-def member_failure_problem(name: str, status: MemberStatus) -> Problem:
+def member_failure_error(name: str, status: MemberStatus) -> Problem:
     """Build the error that describes why a node's etcd member is failing."""
     where, why = f"node.{name}", status.detail or "no response"
     if status.port:
@@ -103,13 +103,13 @@ def member_failure_problem(name: str, status: MemberStatus) -> Problem:
             return error("store_member_fails", where=where, node=name, why=why)
 
 
-def failed_tasks_problem(name: str, failed_tasks: Mapping[str, str]) -> Problem:
+def failed_tasks_warning(name: str, failed_tasks: Mapping[str, str]) -> Problem:
     """Build the warning about a node's failed background tasks. `failed_tasks` maps task names to error classes."""
     tasks = ", ".join(f"{task} ({kind})" for task, kind in failed_tasks.items())
     return warning("tasks_failed", where=f"node.{name}", node=name, tasks=tasks)
 
 
-def member_problems(view: ClusterView) -> list[Problem]:
+def etcd_member_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each etcd member that is failing, is being rebuilt, or has a bad disk."""
     found = []
     for node, known in sorted(view.nodes.items()):
@@ -119,7 +119,7 @@ def member_problems(view: ClusterView) -> list[Problem]:
             found.append(warning("member_rebuilt", where=where, node=name))
         elif status is not None and status.fails:
             # The version of etcd explains the failure, and has its own problem.
-            found += [] if installed_etcd_problems(view, node) else [member_failure_problem(name, status)]
+            found += [] if installed_etcd_problems(view, node) else [member_failure_error(name, status)]
         elif status is not None and status.data_difference:
             found.append(error("store_members_disagree", where=where, node=name, difference=status.data_difference))
         elif status is not None and status.slow_ms:
@@ -127,7 +127,7 @@ def member_problems(view: ClusterView) -> list[Problem]:
         if status is not None and status.lost_changes is not None:
             found.append(status.lost_changes)
         if status is not None and status.failed_tasks:
-            found.append(failed_tasks_problem(name, status.failed_tasks))
+            found.append(failed_tasks_warning(name, status.failed_tasks))
         for disk in status.full_disks if status is not None else ():
             what, option = ("inodes", "-i") if disk.of_inodes else ("space", "-h")
             if disk.resource:

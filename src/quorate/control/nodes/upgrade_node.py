@@ -6,8 +6,8 @@ The command only writes the request. The node executes it when its turn comes (`
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.lookup import find_node, require
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.lookup import find_node, find_or_refuse
+from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.writes import change_node_intent, guard_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.upgrade_order import pending_upgrade
@@ -21,7 +21,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 
 def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Request an in-place upgrade of a node to the version installed on it. Its groups stay online."""
-    node = require(find_node, view, name)
+    node = find_or_refuse(find_node, view, name)
     member = view.authority.up().get(node.node)
     if member is None:
         raise Refused([error("node_must_be_up", where="node", node=node.name)])
@@ -38,10 +38,10 @@ def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) ->
     return change_node_intent(view, node, wanted, change_context, "upgrade", operation=request.id, guards=others)
 
 
-def until_node_upgraded(node: int) -> Condition:
+def until_node_upgraded(node: int) -> WaitCondition:
     """Return a wait condition that is met when the node's in-place upgrade succeeds, and fails if it does not."""
 
-    def check(view: ClusterView) -> Outcome:
+    def check(view: ClusterView) -> WaitOutcome:
         if node not in view.authority.up():
             return "failed"
         if pending_upgrade(view, node):

@@ -9,8 +9,8 @@ from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
-from quorate.control.execution.read_context import as_of
-from quorate.control.local_time import month_at, month_span_s, zone_of
+from quorate.control.execution.read_context import cache_freshness
+from quorate.control.local_time import load_time_zone, month_and_end_at, month_span_s
 from quorate.core.incidents.availability import with_interruption
 from quorate.model import keys
 from quorate.model.base import decode
@@ -18,7 +18,7 @@ from quorate.model.monitoring.availability import NOT_COUNTED, GroupAvailability
 from quorate.model.problems import Refused, error, quoted
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
 
-READ_TIMEOUT_S: Final = 15.0
+STORE_READ_TIMEOUT_S: Final = 15.0
 MONTH_PATTERN: Final = "^20[0-9]{2}-(0[1-9]|1[0-2])$"
 
 
@@ -28,14 +28,14 @@ async def list_availability(context: Context, month: str | None) -> Availability
     Raises Refused if the text is not a month, and TemporarilyRefused if the store cannot be read.
     """
     view, now_s = context.view, context.wall_time_s()
-    zone = zone_of(view.cluster_spec.time_zone)
-    month_of = partial(month_at, zone)
+    zone = load_time_zone(view.cluster_spec.time_zone)
+    month_of = partial(month_and_end_at, zone)
     name = month_of(now_s)[0] if month is None else month
     if not re.search(MONTH_PATTERN, name) or name.endswith("\n"):
         raise Refused([error("month_form", where="month", month=quoted(name))])
     begin_s, end_s = month_span_s(zone, name)
     found = []
-    for item in (await read_store(context, prefixes=(keys.AVAILABILITY,), timeout_s=READ_TIMEOUT_S)).items:
+    for item in (await read_store(context, prefixes=(keys.AVAILABILITY,), timeout_s=STORE_READ_TIMEOUT_S)).items:
         known = view.groups.get(item.key.removeprefix(keys.AVAILABILITY))
         if known is None:
             continue
@@ -46,7 +46,7 @@ async def list_availability(context: Context, month: str | None) -> Availability
         if span_s:
             found.append(_view(known.record.name, record, name, span_s))
     found.sort(key=lambda one: (2.0 if one.available is None else one.available, one.group.casefold()))
-    return AvailabilityList(as_of=as_of(context), month=name, groups=tuple(found))
+    return AvailabilityList(as_of=cache_freshness(context), month=name, groups=tuple(found))
 
 
 def _view(group: str, record: GroupAvailability, month: str, span_s: float) -> GroupAvailabilityView:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
-from quorate.control.local_time import format_moment
+from quorate.control.local_time import format_local_time
 from quorate.core.eligibility.unit_control import why_stop_is_needed
 from quorate.core.failover.leftovers import misplaced_resources
 from quorate.core.fencing.available_proof import missing_secrets, nodes_without_automatic_proof
@@ -21,7 +21,7 @@ from quorate.model.resources.units import unit_of
 from quorate.model.text.formatting import join_names, pluralize
 
 
-def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
+def suspended_failover_problems(context: ReadContext) -> list[Problem]:
     """Return a problem if the cluster has suspended failover, because it has declared too many nodes down."""
     found = expulsion_budget(context.view, context.wall_time_s())
     if found is None or found.left:
@@ -30,7 +30,7 @@ def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
         error(
             "failover_suspended",
             where="cluster",
-            until=format_moment(context.view, context.wall_time_s(), found.until_s) or "an operator resumes it",
+            until=format_local_time(context.view, context.wall_time_s(), found.until_s) or "an operator resumes it",
             nodes=pluralize(found.used, "node"),
             period=f"{found.period_s:.0f}",
             limit=found.limit,
@@ -38,7 +38,7 @@ def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
     ]
 
 
-def proof_problems(view: ClusterView) -> list[Problem]:
+def pending_fencing_problems(view: ClusterView) -> list[Problem]:
     """Return an error for each group whose failover waits for confirmation that its failed owner is off.
 
     Also warn about each group for which only an operator could confirm that, for lack of a watchdog or fence device.
@@ -72,7 +72,7 @@ def proof_problems(view: ClusterView) -> list[Problem]:
     return found
 
 
-def leftover_problems(view: ClusterView) -> list[Problem]:
+def stray_resource_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning for each resource that its agent finds on a node where it should not run."""
     return [
         warning(
@@ -86,13 +86,13 @@ def leftover_problems(view: ClusterView) -> list[Problem]:
     ]
 
 
-def unmanaged_problems(view: ClusterView) -> list[Problem]:
+def unmanaged_server_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each server that was started outside the cluster's control."""
     nodes = sorted(view.servers.keys() & view.authority.up())
     return [one for node in nodes for one in server_problems(servers_report(view, node), node_name(view, node))]
 
 
-def fence_problems(view: ClusterView) -> list[Problem]:
+def fence_secret_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning for each fence device that cannot work, because the value of a secret parameter is missing."""
     return [
         warning(
@@ -113,13 +113,13 @@ def stuck_node_problems(view: ClusterView) -> list[Problem]:
     return [error("node_cannot_stop_resources", where=f"node.{name}", node=name) for name in names]
 
 
-def stalled_problems(view: ClusterView) -> list[Problem]:
+def stalled_daemon_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each node that keeps its lease while its daemon is stalled."""
     names = (node_name(view, node) for node in sorted(view.authority.up().keys() & set(view.stalled_daemons)))
     return [error("node_daemon_stalled", where=f"node.{name}", node=name) for name in names]
 
 
-def stop_problems(view: ClusterView) -> list[Problem]:
+def failed_stop_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each resource that should have stopped but still runs."""
     return [
         error(

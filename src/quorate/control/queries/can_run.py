@@ -13,9 +13,9 @@ from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
-from quorate.control.execution.names import type_problem
-from quorate.control.execution.node_values import with_known_nodes
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.names import unusable_type_error
+from quorate.control.execution.node_values import with_canonical_node_names
+from quorate.control.execution.read_context import cache_freshness
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
@@ -28,8 +28,8 @@ from quorate.model.resources.resource_type import Manifest, ResourceClass, compl
 from quorate.model.text.formatting import join_names
 from quorate.schema.can_run import CanRunRequest, CanRunResponse, CheckView
 
-MAX_NAMED_NODES: Final = 5
-NEGATIONS: Final = {
+MAX_NODES_IN_MESSAGE: Final = 5
+NEGATED_VERB_PHRASES: Final = {
     " there is a ": " there is no ",
     " there is an ": " there is no ",
     " is ": " is not ",
@@ -38,7 +38,7 @@ NEGATIONS: Final = {
 }
 
 
-def build_preflight(context: Context, request: CanRunRequest) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
+def build_preflight_request(context: Context, request: CanRunRequest) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
     """Build the request that asks nodes whether they could run a new resource, and return it with those nodes.
 
     The nodes are the possible owners that are up. Raises Refused.
@@ -46,9 +46,9 @@ def build_preflight(context: Context, request: CanRunRequest) -> tuple[Preflight
     view, problems = context.view, list[Problem]()
     manifest = context.types.find(request.type)
     if manifest is None:
-        problems.append(type_problem(context.types, request.type, "type"))
+        problems.append(unusable_type_error(context.types, request.type, "type"))
     owners = find_nodes(view, request.possible_owners, problems, "possible_owners") or tuple(view.nodes)
-    given = with_known_nodes(view, request.properties, problems)
+    given = with_canonical_node_names(view, request.properties, problems)
     if manifest is None or problems:
         raise Refused(problems)
     properties = complete_properties(manifest, parse_private_properties(manifest, given))
@@ -57,7 +57,7 @@ def build_preflight(context: Context, request: CanRunRequest) -> tuple[Preflight
     return PreflightRequest(type=manifest.name, name=request.name, properties=properties), targets
 
 
-def show_preflight(
+def merge_preflight_results(
     context: Context,
     request: CanRunRequest,
     preflight: PreflightRequest,
@@ -76,12 +76,12 @@ def show_preflight(
             found.setdefault((check.property, check.code), {})[node] = check
     if not found or any(answer.unusable for answer in heard.values()):
         found = {("type", "type_usable"): _type_checks(preflight.type, heard), **found}
-    checks = [_view(results, responders) for results in found.values() if results]
+    checks = [_merge_check_results(results, responders) for results in found.values() if results]
     manifest = context.types.find(preflight.type)
-    for taken in _taken_addresses(context, manifest, preflight) if manifest is not None else ():
+    for taken in _address_conflicts(context, manifest, preflight) if manifest is not None else ():
         # The cluster can name the owner. The nodes could at best name a MAC address.
         checks = [one for one in checks if not (one.is_shared and one.property == taken.property)] + [taken]
-    return CanRunResponse(as_of=as_of(context), checks=tuple(checks), silent=silent)
+    return CanRunResponse(as_of=cache_freshness(context), checks=tuple(checks), silent=silent)
 
 
 class _Responders(LocalValue):
@@ -108,17 +108,17 @@ def _type_checks(type_name: str, heard: Mapping[str, PreflightResult]) -> dict[s
     }
 
 
-def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckView:
+def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckView:
     first = next(iter(results.values()))
     failed = {node: check.reason for node, check in results.items() if not check.passed}
     passed = tuple(node for node in results if node not in failed)
     if first.is_shared:
         what = next(iter(failed.values()), "") or first.words
     elif failed and first.code == PATH_SAFE:
-        nodes = join_names(list(failed)) if len(failed) <= MAX_NAMED_NODES else f"{len(failed)} nodes"
+        nodes = join_names(list(failed)) if len(failed) <= MAX_NODES_IN_MESSAGE else f"{len(failed)} nodes"
         what = f"{first.property} is not safe on {nodes}: {'; '.join(dict.fromkeys(failed.values()))}"
     elif len({check.words for check in results.values()}) > 1:  # the nodes have their own values
-        shown = [(node, results[node]) for node in failed or results][:MAX_NAMED_NODES]
+        shown = [(node, results[node]) for node in failed or results][:MAX_NODES_IN_MESSAGE]
         what = "; ".join(
             f"{check.words} on {node}"
             if check.passed
@@ -128,7 +128,7 @@ def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckVie
         if first.if_different and not failed:
             what, failed, passed = f"{what}; {first.if_different}", dict.fromkeys(results, ""), ()
     elif passed:
-        what = f"{first.words} {_places(passed, failed, responders)}"
+        what = f"{first.words} {_describe_passing_nodes(passed, failed, responders)}"
     else:
         reasons = "; ".join(dict.fromkeys(filter(None, failed.values())))
         what = _negated(first.words, f"any {responders.one}", f"every {responders.one}") + (
@@ -147,25 +147,25 @@ def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckVie
 
 def _negated(sentence: str, not_on: str, fails_on: str) -> str:
     """Negate a check's description, and append `not_on`. If no verb can be negated, say that it fails on `fails_on`."""
-    for verb, negated in NEGATIONS.items():
+    for verb, negated in NEGATED_VERB_PHRASES.items():
         if verb in f" {sentence} ":
             return f"{f' {sentence} '.replace(verb, negated, 1).strip()} on {not_on}"
     return f'the check "{sentence}" fails on {fails_on}'
 
 
-def _places(passed: Sequence[str], failed: Mapping[str, str], responders: _Responders) -> str:
+def _describe_passing_nodes(passed: Sequence[str], failed: Mapping[str, str], responders: _Responders) -> str:
     if len(passed) == responders.count:
         return (
             f"on all {responders.count} {responders.many}" if responders.count > 1 else f"on the only {responders.one}"
         )
     where = f"on {len(passed)} of the {responders.count} {responders.many}"
     named = [f"{node} ({reason})" if reason else node for node, reason in failed.items()]
-    if len(named) > MAX_NAMED_NODES:
-        named = [*named[:MAX_NAMED_NODES], f"{len(named) - MAX_NAMED_NODES} more"]
+    if len(named) > MAX_NODES_IN_MESSAGE:
+        named = [*named[:MAX_NODES_IN_MESSAGE], f"{len(named) - MAX_NODES_IN_MESSAGE} more"]
     return f"{where}, not on {join_names(named)}" if named else where
 
 
-def _taken_addresses(context: Context, manifest: Manifest, preflight: PreflightRequest) -> list[CheckView]:
+def _address_conflicts(context: Context, manifest: Manifest, preflight: PreflightRequest) -> list[CheckView]:
     if manifest.resource_class is not ResourceClass.NETWORK:
         return []  # the type only refers to addresses, and does not configure them
     names = [one.name for one in manifest.properties if one.form is PropertyForm.IP_ADDRESS]
@@ -179,24 +179,24 @@ def _taken_addresses(context: Context, manifest: Manifest, preflight: PreflightR
             what=f"the address {address} already belongs to {owner}",
         )
         for name, address in given.items()
-        if (owner := _owner_of(context, str(address)))
+        if (owner := _describe_address_owner(context, str(address)))
     ]
 
 
-def _owner_of(context: Context, address: str) -> str:
+def _describe_address_owner(context: Context, address: str) -> str:
     view = context.view
     for node in view.nodes.values():
         if address in node.record.addresses.values():
             return with_kind(node.record.name)
     for known in view.stored_resources.values():
-        if address in map(_normal, known.record.properties.values()):
+        if address in map(_canonical_address, known.record.properties.values()):
             manifest = context.types.find(known.record.type)
             if manifest is not None and manifest.resource_class is ResourceClass.NETWORK:
                 return f"the resource {known.record.name} of the group {_group_name(view, known.record.group)}"
     return ""
 
 
-def _normal(value: object) -> str:
+def _canonical_address(value: object) -> str:
     try:
         return str(ipaddress.ip_address(value)) if isinstance(value, str) else ""
     except ValueError:

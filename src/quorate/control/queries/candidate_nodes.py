@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.read_context import ReadContext, as_of
+from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -15,7 +15,7 @@ def list_candidate_nodes(context: ReadContext) -> PlacesList:
     view, state = context.view, PlacementState(context.view, context.wall_time_s())
     ordered = sorted(view.stored_groups.values(), key=lambda known: known.record.name.casefold())
     groups = tuple(_places_of(view, state, known.record.id) for known in ordered)
-    return PlacesList(as_of=as_of(context), groups=groups)
+    return PlacesList(as_of=cache_freshness(context), groups=groups)
 
 
 def _places_of(view: ClusterView, state: PlacementState, group: str) -> GroupPlaces:

@@ -14,7 +14,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import assignment_of, state_of_group, state_of_resource
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
-from quorate.control.queries.stale_data import STALE_AFTER_S
+from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.core.eligibility.checks import check_report
 from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
@@ -28,23 +28,23 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.resources.clones import stored_id
 
 
-def exports_cluster_metrics(context: Context) -> bool:
+def should_export_cluster_metrics(context: Context) -> bool:
     """Return True if this node is the coordinator, or receives no heartbeats from one."""
     report = context.report()
-    heard = report.heard if report is not None else ()
-    return context.leads() or not any(one.acting and not one.silent for one in heard)
+    reachable = report.heard if report is not None else ()
+    return context.leads() or not any(one.acting and not one.silent for one in reachable)
 
 
-def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: bool) -> Iterator[Metric]:
+def cluster_metrics(context: ReadContext, reachable: frozenset[int], *, has_lease: bool) -> Iterator[Metric]:
     """Yield all cluster-wide metrics.
 
-    `heard` contains this node and all nodes whose heartbeats arrive here. Without a valid lease, no group runs on this
+    `reachable` contains this node and all nodes whose heartbeats arrive here. Without a valid lease, no group runs on this
     node, and it does not know which groups run elsewhere. So all groups then count as unavailable.
     """
     view = context.view
     if view.cluster is None:
         return
-    yield from _quorum_metrics(context, heard)
+    yield from _quorum_metrics(context, reachable)
     yield GaugeMetricFamily(
         "quorate_cluster_functional_level", "The release whose features the cluster may use.", functional_level(view)
     )
@@ -57,10 +57,10 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
         yield from _states(context, None if has_lease else view.suspended_nodes)
 
 
-def _quorum_metrics(context: ReadContext, heard: frozenset[int]) -> Iterator[Metric]:
-    now, is_reachable = quorum_summary(context.view), context.cache_age_s() < STALE_AFTER_S
+def _quorum_metrics(context: ReadContext, reachable: frozenset[int]) -> Iterator[Metric]:
+    now, is_reachable = quorum_summary(context.view), context.cache_age_s() < CACHE_STALE_AFTER_S
     # If the store is unreachable, its records are stale, and only heartbeats show which nodes are up.
-    up = now.up if is_reachable else now.up & (heard | {QUORUM_VOTER})
+    up = now.up if is_reachable else now.up & (reachable | {QUORUM_VOTER})
     yield GaugeMetricFamily(
         "quorate_cluster_has_quorum",
         "1 if the cluster has a majority of its voters. Otherwise nobody can change it, and no group fails over.",
@@ -157,10 +157,10 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
     yield from (states, sizes, ages, pending, waits, made, verified, failing)
 
 
-def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metric]:
-    """Yield state metrics of nodes, groups and resources. `only` limits them to nodes whose state is not stale."""
+def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator[Metric]:
+    """Yield state metrics of nodes, groups and resources. `only_nodes` limits them to nodes whose state is not stale."""
     view, wall_s = context.view, context.wall_time_s()
-    names = {node: node_name(view, node) for node in view.nodes if only is None or node in only}
+    names = {node: node_name(view, node) for node in view.nodes if only_nodes is None or node in only_nodes}
     nodes = GaugeMetricFamily("quorate_cluster_node_state", "1 for the state of the node.", labels=("node", "state"))
     for node, name in names.items():
         nodes.add_metric((name, node_state(view, node, wall_s)), 1)
@@ -174,14 +174,14 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
     instances = GaugeMetricFamily(
         "quorate_cluster_group_copies", "The number of instances that work.", labels=("group",)
     )
-    for spec in view.cloned_groups.values() if only is None else ():
+    for spec in view.cloned_groups.values() if only_nodes is None else ():
         instances.add_metric((spec.name,), len(working_nodes(view, spec.id)))
     for group, known in view.groups.items():
         if known.record.is_cloned and view.instances.get(group):
             continue  # each instance has its own series, with the group's name and its node as the owner
         name, assignment = view.group_name(stored_id(group)), assignment_of(view, group)
         owner = names.get(assignment.owner, "") if assignment is not None else ""
-        if only is not None and not owner:
+        if only_nodes is not None and not owner:
             continue
         groups.add_metric((name, owner, state_of_group(view, group)), 1)
         for member in view.resources_of.get(group, {}).values():

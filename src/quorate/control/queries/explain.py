@@ -20,10 +20,10 @@ from quorate.control.execution.lookup import (
     find_group_or_instance,
     find_instance_resource,
     find_node,
+    find_or_refuse,
     parse_instance_name,
-    require,
 )
-from quorate.control.execution.read_context import ReadContext, as_of
+from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.local_time import decision_time_at
 from quorate.control.queries.objects import node_state, view_instances, view_reasons, view_replicas
 from quorate.core.explain.group import Explanation, explain_group
@@ -43,7 +43,7 @@ from quorate.schema.explanations import (
     ResourceExplanation,
 )
 
-MAX_HEADLINE_NAMES: Final = 4
+MAX_NAMES_IN_HEADLINE: Final = 4
 """The maximum number of nodes or groups that an explanation's summary lists. Beyond that, it gives a count."""
 
 
@@ -56,7 +56,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     """Explain why a group is on its node and, if it is not running, why not. Raises Refused for an unknown name."""
     instance = parse_instance_name(context.view, name)  # if the instance is not running, its group says why
     spec = find_group_or_instance(context.view, name, []) or (
-        instance[0] if instance else require(find_group, context.view, name)
+        instance[0] if instance else find_or_refuse(find_group, context.view, name)
     )
     found = explain_group(context.view, spec.id, decision_time_now(context))
     state = state_of_group(context.view, spec.id)
@@ -64,7 +64,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     is_moving = (assignment := assignment_of(context.view, spec.id)) is not None and assignment.phase == "stop"
     findings = () if is_moving and len(found.why_not_running) == 1 else found.findings  # the headline covers the move
     return GroupExplanation(
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         group=found.group,
         headline=headline,
         state=state,
@@ -72,9 +72,9 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
         running=found.running,
         why_here=(*earlier, *found.why_here),
         embedded_failures=found.embedded_failures,
-        why_not_running=_besides(headline, (why for why in findings if why not in found.waits_for)),
+        why_not_running=_not_in_headline(headline, (why for why in findings if why not in found.waits_for)),
         due_now=found.due_now,
-        waits_for=_besides(headline, found.waits_for),
+        waits_for=_not_in_headline(headline, found.waits_for),
         what_would_help=found.what_would_help,
         nodes=tuple(
             CandidateView(
@@ -101,7 +101,9 @@ def _group_headline(
         return f"{name} runs on {found.arrival}.", ()
     if found.running:
         verb = "is" if len(found.equally_good) == 1 else "are"
-        equal = f" {_some(found.equally_good, 'other node')} {verb} equally good." if found.equally_good else ""
+        equal = (
+            f" {_names_or_count(found.equally_good, 'other node')} {verb} equally good." if found.equally_good else ""
+        )
         return f"{name} runs on {owner}{arrival}.{equal}", ()
     cause = found.findings[0].removesuffix(".")
     if assignment is None or not view.owner_is_up(assignment):
@@ -128,25 +130,25 @@ def _group_headline(
     return f"{name} {phrase} {cause}.", (f"{came} {found.arrival}",) if is_told else ()
 
 
-def _some(names: Sequence[str], noun: str) -> str:
-    return join_names(names) if len(names) <= MAX_HEADLINE_NAMES else pluralize(len(names), noun)
+def _names_or_count(names: Sequence[str], noun: str) -> str:
+    return join_names(names) if len(names) <= MAX_NAMES_IN_HEADLINE else pluralize(len(names), noun)
 
 
-def _besides(headline: str, sentences: Iterable[str]) -> tuple[str, ...]:
+def _not_in_headline(headline: str, sentences: Iterable[str]) -> tuple[str, ...]:
     return tuple(one for one in sentences if one.removesuffix(".") not in headline)
 
 
 def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
     """Explain why a node is in its state. Raises Refused if there is no such node."""
-    spec = require(find_node, context.view, name)
+    spec = find_or_refuse(find_node, context.view, name)
     view = context.view
     found = explain_node(view, spec.node, decision_time_now(context))
     states = {known.record.name: state_of_group(view, group) for group, known in view.groups.items()}
     online = [one.group for one in found.hosts if states[one.group] == "online"]
     is_idle = not found.hosts and spec.node in view.authority.up() and not view.node_intent(spec.node).drain
-    runs = f" It runs {_some(online, 'group')}." if online else " It has no groups." if is_idle else ""
+    runs = f" It runs {_names_or_count(online, 'group')}." if online else " It has no groups." if is_idle else ""
     return NodeExplanation(
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         node=found.node,
         headline=f"{found.state_sentence}.{runs}",
         state=node_state(view, spec.node, context.wall_time_s()),
@@ -160,7 +162,7 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
 
 def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanation:
     """Explain why a resource is in its state. Raises Refused if there is no such resource."""
-    spec = representative_resource(context.view, require(find_instance_resource, context.view, name))
+    spec = representative_resource(context.view, find_or_refuse(find_instance_resource, context.view, name))
     found = explain_resource(context.view, spec, decision_time_now(context))
     state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"
@@ -171,13 +173,13 @@ def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanatio
     elif state != "online" and (causes := (*found.why_so, *found.waits_for)):
         headline += f"{', because' if state in {'offline', 'suspended'} else ':'} {causes[0].removesuffix('.')}"
     return ResourceExplanation(
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         resource=found.resource,
         group=found.group,
         headline=f"{headline}.",
         state=state,
-        why_so=_besides(headline, found.why_so),
-        waits_for=_besides(headline, found.waits_for),
+        why_so=_not_in_headline(headline, found.why_so),
+        waits_for=_not_in_headline(headline, found.waits_for),
         if_it_fails=found.if_it_fails,
         failures=found.failures,
         what_would_help=found.what_would_help,

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
-from quorate.control.execution.group_state import assignment_of, representative_resource, shown_status
+from quorate.control.execution.group_state import assignment_of, display_status, representative_resource
 from quorate.control.groups.resource_maintenance import describe_maintenance
 from quorate.control.local_time import decision_time_at, format_at_time
 from quorate.core.explain.clones import describe_instances
@@ -35,7 +35,7 @@ from quorate.model.resources.workload import (
 from quorate.model.text.formatting import readable, times
 from quorate.schema.objects import FailureCounts, GroupView
 
-Flag = Literal[
+ResourceFlagName = Literal[
     "locked",
     "in_maintenance",
     "was_running",
@@ -76,8 +76,8 @@ def resource_flags(view: ClusterView, resource: ResourceSpec) -> dict[str, str]:
     return {flag: detail for flag, detail in _flags(view, resource)}  # noqa: C416 - dict() would not be one of str
 
 
-def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, str]]:
-    status = shown_status(view, resource)
+def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[ResourceFlagName, str]]:
+    status = display_status(view, resource)
     wanted = should_be_online(resource, view.intent(resource.group))
     if status.flags.locked:
         yield "locked", status.flags.locked
@@ -96,7 +96,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
         yield "on_probation", "it has not been online yet with its current configuration"
 
 
-def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem]) -> list[Problem]:
+def resource_failure_warnings(view: ClusterView, wall_s: float, outages: Sequence[Problem]) -> list[Problem]:
     """Return warnings about resources that group states do not reveal, such as frequent restarts.
 
     Details that already appear in the group errors `outages` are not repeated.
@@ -106,7 +106,7 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
         resource = known.record
         if view.instances.get(resource.group):
             continue  # its instances are listed among the resources
-        status = shown_status(view, resource)
+        status = display_status(view, resource)
         found += check_warnings(view, resource, status) + _restart_warnings(view, resource, status, wall_s)
         found += _pending_change_warnings(view, resource, status)
         if not (status.exhausted or status.flags.embedded):
@@ -174,7 +174,7 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
         return []
     where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
     if group.copies is not None and group.state == "online":
-        return _missing_instances(view, group, wall_s) if group.copies.working < group.copies.wanted else []
+        return _missing_instance_warnings(view, group, wall_s) if group.copies.working < group.copies.wanted else []
     if group.copies is not None:
         why = f": {_explained_cause(view, replace(group, state='offline'), wall_s)}" if explains else ""
         return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
@@ -189,12 +189,12 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
         partly = warning("group_partly_offline", where=where, group=group.name, resources=missing)
         return [partly] if group.state != "online" else []
     if missing_proof(view, group.id) is not None:
-        return []  # `proof_problems` names the group, the cause and the remedy
+        return []  # `pending_fencing_problems` names the group, the cause and the remedy
     cause = _reported_cause(view, group.id) or (_explained_cause(view, group, wall_s) if explains else "")
     why = f": {cause}" if cause else ""
     if group.state != "failed":
         return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
-    statuses = [shown_status(view, spec) for spec in view.resources_of[group.id].values()]
+    statuses = [display_status(view, spec) for spec in view.resources_of[group.id].values()]
     failed, on = [one for one in statuses if one.state in FAILED_STATES], f" on {group.owner}"
     if failed and all(one.restart_at_s for one in failed):
         at = format_at_time(view, wall_s, max(one.restart_at_s for one in failed))
@@ -204,7 +204,7 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     return [error("group_failed", where=where, group=group.name, on=on, why=why, retry=retry)]
 
 
-def _missing_instances(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
+def _missing_instance_warnings(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
     found = describe_instances(view, view.groups[group.id].record, wall_s)
     if not (missing := [one for one in found.nodes if one.is_missing]):
         return []
@@ -218,7 +218,7 @@ def _missing_instances(view: ClusterView, group: GroupView, wall_s: float) -> li
 def _reported_cause(view: ClusterView, group: str) -> str:
     """Return the most important error that a resource of the group reports; empty if there is none."""
     members = sorted(view.resources_of.get(group, {}).values(), key=lambda spec: (not spec.critical, spec.name))
-    for spec, status in ((spec, shown_status(view, spec)) for spec in members):
+    for spec, status in ((spec, display_status(view, spec)) for spec in members):
         if status.state in FAILED_STATES and status.detail:
             return f"resource {spec.name}: {status.detail}"
         if status.state == "unable_to_stop":

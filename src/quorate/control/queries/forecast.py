@@ -1,4 +1,4 @@
-"""Predict the effects of a change or a failure, with the coordinator's own code (`core.forecast.simulate`).
+"""Predict the effects of a change or a failure, with the coordinator's own code (`core.forecast_failures.simulate`).
 
 A forecast can take seconds, so only a worker process calls these functions.
 """
@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from quorate.control.execution.lookup import find_nodes
-from quorate.control.execution.names import unknown_name
-from quorate.control.execution.read_context import ReadContext, as_of
+from quorate.control.execution.names import unknown_name_error
+from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.objects import view_reasons
 from quorate.core.forecast.losses import LossForecast, predict_loss
@@ -28,12 +28,16 @@ from quorate.schema.objects import AsOf, ReasonView
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
 
 
-def preview_of(context: ReadContext, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
+def preview_change(context: ReadContext, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
     """Predict which groups the cluster would start, stop or move if its state were `changed_view`.
 
     The prediction modifies `changed_view`, so the caller cannot reuse it.
     """
-    current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
+    current, decision_time, seen = (
+        context.view.copy_with_writes(()),
+        decision_time_now(context),
+        cache_freshness(context),
+    )
     found = predict(current, changed_view, decision_time)
     return replace(_preview_with_names(current, changed_view, found, seen, of), has_changes=has_changes)
 
@@ -48,7 +52,7 @@ def preview_node_loss(context: ReadContext, names: str) -> Preview:
     if problems:
         raise Refused(problems)
     shown = ", ".join(node_name(context.view, node) for node in lost)
-    return _loss(context, frozenset(lost), f"the loss of {'nodes' if len(lost) > 1 else 'node'} {shown}")
+    return _preview_loss(context, frozenset(lost), f"the loss of {'nodes' if len(lost) > 1 else 'node'} {shown}")
 
 
 def preview_quorum_loss(context: ReadContext) -> Preview:
@@ -58,7 +62,7 @@ def preview_quorum_loss(context: ReadContext) -> Preview:
     """
     if not _has_quorum_resource(context.view):
         raise Refused([error("no_quorum_resource")])
-    return _loss(context, frozenset({QUORUM_VOTER}), f"the loss of the {_quorum_name(context.view)}")
+    return _preview_loss(context, frozenset({QUORUM_VOTER}), f"the loss of the {_quorum_name(context.view)}")
 
 
 def _quorum_name(view: ClusterView) -> str:
@@ -73,13 +77,13 @@ def _has_quorum_resource(view: ClusterView) -> bool:
 
 def preview_site_loss(context: ReadContext, name: str) -> Preview:
     """Return what would happen if all nodes of a site were lost. Raises Refused if there is no such site."""
-    sites = sites_of(context.view)
+    sites = nodes_by_site(context.view)
     nodes = next((nodes for site, nodes in sites.items() if site.casefold() == name.casefold()), None)
     if not any(sites):
         raise Refused([error("no_sites", where="site")])
     if nodes is None or not name:
-        raise Refused([unknown_name("site", name, [site for site in sites if site], "site")])
-    return _loss(context, nodes, f"the loss of site {name}")
+        raise Refused([unknown_name_error("site", name, [site for site in sites if site], "site")])
+    return _preview_loss(context, nodes, f"the loss of site {name}")
 
 
 def preview_domain_loss(context: ReadContext, name: str) -> Preview:
@@ -87,14 +91,14 @@ def preview_domain_loss(context: ReadContext, name: str) -> Preview:
     domains = fault_domains(context.view)
     one = domains.get(name.casefold())
     if one is None:
-        raise Refused([unknown_name("fault domain", name, [each.name for each in domains.values()], "name")])
+        raise Refused([unknown_name_error("fault domain", name, [each.name for each in domains.values()], "name")])
     nodes = nodes_inside(context.view, name)
     if not nodes:
         raise Refused([error("fault_domain_empty", where="name", kind=one.kind, name=one.name)])
-    return _loss(context, nodes, f"the loss of {one.kind} {one.name}")
+    return _preview_loss(context, nodes, f"the loss of {one.kind} {one.name}")
 
 
-def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
+def nodes_by_site(view: ClusterView) -> dict[str, frozenset[int]]:
     """Return the nodes of each site. Nodes without a site are under the key `""`.
 
     Site names are case-insensitive. If nodes spell one differently, the node with the lowest number wins.
@@ -107,8 +111,12 @@ def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
     return found
 
 
-def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
-    current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
+def _preview_loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
+    current, decision_time, seen = (
+        context.view.copy_with_writes(()),
+        decision_time_now(context),
+        cache_freshness(context),
+    )
     found = predict_loss(current, lost, decision_time)
     return replace(
         _preview_with_names(current, current, found.prediction, seen, of),
@@ -119,9 +127,13 @@ def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
     )
 
 
-def forecast(context: ReadContext) -> Forecast:
+def forecast_failures(context: ReadContext) -> Forecast:
     """Return what would happen if any one node, any one fault domain or the quorum resource were lost now."""
-    current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
+    current, decision_time, seen = (
+        context.view.copy_with_writes(()),
+        decision_time_now(context),
+        cache_freshness(context),
+    )
     usual = predict_baseline(current, decision_time)
     losses = (
         _loss_view(current, seen, kind, name, predict_loss(current, lost, decision_time, usual))
@@ -133,7 +145,7 @@ def forecast(context: ReadContext) -> Forecast:
 def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:
     for node in sorted(view.authority.up().keys() & view.nodes.keys()):
         yield "node", node_name(view, node), frozenset({node})
-    sites = sites_of(view)
+    sites = nodes_by_site(view)
     for site, nodes in sorted(sites.items()) if len(sites) > 1 else ():
         yield "site", site or "(no site)", nodes
     seen = {frozenset({node}) for node in view.nodes} | set(sites.values())
@@ -184,7 +196,7 @@ def _preview_with_names(
     def data(reasons: tuple[Reason, ...]) -> tuple[ReasonView, ...]:
         return view_reasons(changed_view, reasons) if reason_data else ()
 
-    away_ms = _interruptions(current, changed_view, found.steps)
+    away_ms = _estimate_downtimes(current, changed_view, found.steps)
     steps = tuple(
         StepView(
             group=group(step.group),
@@ -220,7 +232,9 @@ def _preview_with_names(
     return Preview(as_of=seen, of=of, steps=steps, unserved=unserved, waiting=waiting, settled=found.settled)
 
 
-def _interruptions(current: ClusterView, changed_view: ClusterView, steps: Sequence[ForecastStep]) -> dict[int, int]:
+def _estimate_downtimes(
+    current: ClusterView, changed_view: ClusterView, steps: Sequence[ForecastStep]
+) -> dict[int, int]:
     """Estimate the downtime in ms (0 if unknown) of each group that stops once and starts again.
 
     The result is keyed by the index in `steps` of the group's move, or else of its start.

@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.lookup import find_group, find_incident, require
+from quorate.control.execution.lookup import find_group, find_incident, find_or_refuse
 from quorate.control.execution.pagination import PageRequest
-from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
+from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.monitoring.incident import Incident, incident_sort_key
@@ -15,14 +15,18 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.schema.incidents import IncidentGroupView, IncidentLine, IncidentList, IncidentView
 
 
-def list_incidents(context: ReadContext, part: PageRequest, group: str) -> IncidentList:
+def list_incidents(context: ReadContext, page: PageRequest, group: str) -> IncidentList:
     """Return the recorded incidents, or only those that affected the named group, newest first.
 
     The group may have been deleted since. Raises Refused if there is neither such an incident nor such a group, or if
-    the cursor in `part` is not an incident id.
+    the cursor in `page` is not an incident id.
     """
     wanted = group.casefold()
-    kept = [i for i in _kept(context.view) if not wanted or wanted in {one.name.casefold() for one in i.groups}]
+    kept = [
+        i
+        for i in _incidents_newest_first(context.view)
+        if not wanted or wanted in {one.name.casefold() for one in i.groups}
+    ]
     problems: list[Problem] = []
     if wanted and not kept and find_group(context.view, group, problems) is None:
         raise Refused(problems)
@@ -37,12 +41,12 @@ def list_incidents(context: ReadContext, part: PageRequest, group: str) -> Incid
             groups=len(incident.groups) + incident.more_groups,
             sentence=incident.sentence,
         )
-        for incident in _after(kept, part.after)[: part.limit]
+        for incident in _older_than(kept, page.after)[: page.limit]
     )
-    return IncidentList(as_of=as_of(context), incidents=lines, total=len(kept))
+    return IncidentList(as_of=cache_freshness(context), incidents=lines, total=len(kept))
 
 
-def _after(kept: list[Incident], last: str) -> list[Incident]:
+def _older_than(kept: list[Incident], last: str) -> list[Incident]:
     if not last:
         return kept
     try:
@@ -59,9 +63,9 @@ def _unknown(incident: str, where: str) -> Problem:
 def show_incident(context: ReadContext, incident: str) -> IncidentView:
     """Return one incident with its timeline. Raises Refused if there is no such incident."""
     view = context.view
-    found = require(find_incident, view, incident)
+    found = find_or_refuse(find_incident, view, incident)
     return IncidentView(
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         id=found.id,
         at=format_rfc3339(found.began_s, "milliseconds"),
         cause=found.cause,
@@ -87,7 +91,7 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
     )
 
 
-def _kept(view: ClusterView) -> list[Incident]:
+def _incidents_newest_first(view: ClusterView) -> list[Incident]:
     return sorted(
         (known.record for known in view.incidents.values()), key=lambda one: incident_sort_key(one.id), reverse=True
     )

@@ -5,8 +5,8 @@ from __future__ import annotations
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.group_state import resource_status
-from quorate.control.execution.lookup import find_resource, require
-from quorate.control.execution.read_context import as_of, format_rfc3339
+from quorate.control.execution.lookup import find_or_refuse, find_resource
+from quorate.control.execution.read_context import cache_freshness, format_rfc3339
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -17,23 +17,23 @@ from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import JobRunList, JobRunView, RunState
 
-TYPE_NAME = "scheduled_job"
+SCHEDULED_JOB_TYPE = "scheduled_job"
 
 
 async def list_job_runs(context: Context, name: str) -> JobRunList:
     """Return the recent runs of a job, newest first. Raises Refused, TemporarilyRefused or CorruptData."""
     view = context.view
-    spec = require(find_resource, view, name)
-    if spec.type != TYPE_NAME:
+    spec = find_or_refuse(find_resource, view, name)
+    if spec.type != SCHEDULED_JOB_TYPE:
         raise Refused([error("resource_without_runs", where="resource", resource=view.resource_name(spec))])
     place = keys.STORED_VALUES + spec.id
     stored = read_group_data(await read_store(context, (place,)), place).keys.get(key_of(spec.id))
     known = decode(stored.value, JobRuns, place).runs if stored is not None else ()
-    shown = [_view(run, runs=run is known[-1] and _runs_now(view, spec, run)) for run in reversed(known)]
-    return JobRunList(as_of=as_of(context), resource=view.resource_name(spec), runs=tuple(shown))
+    shown = [_view(run, runs=run is known[-1] and _is_still_running(view, spec, run)) for run in reversed(known)]
+    return JobRunList(as_of=cache_freshness(context), resource=view.resource_name(spec), runs=tuple(shown))
 
 
-def _runs_now(view: ClusterView, spec: ResourceSpec, run: JobRun) -> bool:
+def _is_still_running(view: ClusterView, spec: ResourceSpec, run: JobRun) -> bool:
     status, assignment = resource_status(view, spec), view.assignments.get(spec.group)
     owner = node_name(view, assignment.record.owner) if assignment is not None else ""
     return not run.ended_s and owner == run.node and status.state == "online" and status.changed_at_s <= run.began_s

@@ -10,8 +10,8 @@ import hashlib
 import ipaddress
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.lookup import find_interface, find_network, interface_name, require
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.lookup import find_interface, find_network, find_or_refuse, interface_name
+from quorate.control.execution.read_context import cache_freshness
 from quorate.core.network.network_state import NetworkInterface, NetworkStatus, network_status, network_statuses
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -21,7 +21,7 @@ from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, Ne
 
 def list_networks(context: Context) -> NetworkList:
     """Return all cluster networks, and how fresh the cached data is."""
-    return NetworkList(as_of=as_of(context), networks=view_networks(context.view))
+    return NetworkList(as_of=cache_freshness(context), networks=view_networks(context.view))
 
 
 def view_networks(view: ClusterView) -> tuple[NetworkView, ...]:
@@ -31,19 +31,19 @@ def view_networks(view: ClusterView) -> tuple[NetworkView, ...]:
 
 def show_network(context: Context, name: str) -> NetworkView:
     """Return one network. Raises Refused if there is no such network."""
-    spec = require(find_network, context.view, name)
+    spec = find_or_refuse(find_network, context.view, name)
     return _network(context.view, network_status(context.view, spec))
 
 
 def list_interfaces(context: Context) -> InterfaceList:
     """Return the network interfaces of all nodes, and how fresh the cached data is."""
     found = tuple(interface for network in view_networks(context.view) for interface in network.interfaces)
-    return InterfaceList(as_of=as_of(context), interfaces=found)
+    return InterfaceList(as_of=cache_freshness(context), interfaces=found)
 
 
 def show_interface(context: Context, name: str) -> InterfaceView:
     """Return one network interface. Raises Refused if there is no such network interface."""
-    found = require(find_interface, context.view, name)
+    found = find_or_refuse(find_interface, context.view, name)
     network, interface = found
     return _interface(context.view, network, interface)
 

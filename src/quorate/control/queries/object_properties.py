@@ -16,23 +16,23 @@ EffectiveValues = dict[str, tuple[PropertyValue, str]]
 
 
 def object_properties(
-    kind: str, name: str, record: Value | None, other: EffectiveValues, shown: dict[str, PropertyValue]
+    kind: str, name: str, record: Value | None, inherited: EffectiveValues, computed: dict[str, PropertyValue]
 ) -> ObjectProperties:
     """Return all properties of a cluster object, each with its value, effective value and source.
 
-    `other` holds the effective values that come from elsewhere, such as the resource type. `shown` holds read-only
+    `inherited` holds the effective values that come from elsewhere, such as the resource type. `computed` holds read-only
     values, and display forms that replace those in `record`. Without a record, all properties have their defaults.
     """
     defined = CLASSES[kind]
     made = []
     defaults = {definition.name: definition.default for definition in defined.settable}
-    in_record = tuple(definition for definition in defined.settable if definition.name not in shown)
-    values = (values_of(record, in_record) if record is not None else defaults) | shown
+    in_record = tuple(definition for definition in defined.settable if definition.name not in computed)
+    values = (values_of(record, in_record) if record is not None else defaults) | computed
     for definition in defined.settable:
         value = values[definition.name]
         plain = (value, "default" if value == definition.default else "set")
-        made.append(_view(definition, value, *other.get(definition.name, plain)))
-    made += [_view(d, shown.get(d.name), shown.get(d.name), "shown") for d in defined.read_only]
+        made.append(_view(definition, value, *inherited.get(definition.name, plain)))
+    made += [_view(d, computed.get(d.name), computed.get(d.name), "shown") for d in defined.read_only]
     return ObjectProperties(kind=kind, name=name, properties=tuple(made))
 
 

@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import assert_never
 
-from quorate.control.execution.group_state import assignment_of, shown_status, state_of_group, state_of_resource
+from quorate.control.execution.group_state import assignment_of, display_status, state_of_group, state_of_resource
 from quorate.control.execution.lookup import (
     find_group_or_instance,
     find_instance_resource,
     find_node,
+    find_or_refuse,
     find_resource,
-    require,
 )
 from quorate.control.execution.node_values import with_node_names
-from quorate.control.execution.pagination import WHOLE_LIST, PageRequest, page_by_name
-from quorate.control.execution.read_context import ReadContext, TypedReadContext, as_of, format_rfc3339
-from quorate.control.groups.group_sets import provider_name
+from quorate.control.execution.pagination import UNPAGINATED_REQUEST, PageRequest, paginate_by_name
+from quorate.control.execution.read_context import ReadContext, TypedReadContext, cache_freshness, format_rfc3339
+from quorate.control.groups.group_sets import group_or_set_name
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.queries.failures import (
     failure_counts,
@@ -165,7 +165,7 @@ def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -
 
 def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
     """Return the state and the settings of one resource."""
-    status = shown_status(view, spec)
+    status = display_status(view, spec)
     assignment = assignment_of(view, spec.group)
     members = view.resources_of.get(spec.group, {})
     group = view.groups.get(spec.group)
@@ -261,7 +261,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
             "required_proof": required_level(view, group),
             "preferred_owners": list(preferred),
         },
-        depends_on=format_dependency(spec.depends_on, lambda entry: provider_name(view, entry)),
+        depends_on=format_dependency(spec.depends_on, lambda entry: group_or_set_name(view, entry)),
         settings=view_settings(GROUP_PROPERTIES, values, with_defaults=with_defaults),
     )
 
@@ -302,46 +302,50 @@ def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
 
 def list_nodes(context: ReadContext) -> NodeList:
     """Return all nodes, sorted by number."""
-    return NodeList(as_of=as_of(context), nodes=tuple(view_node(context, n) for n in sorted(context.view.nodes)))
+    return NodeList(
+        as_of=cache_freshness(context), nodes=tuple(view_node(context, n) for n in sorted(context.view.nodes))
+    )
 
 
-def list_groups(context: ReadContext, part: PageRequest = WHOLE_LIST) -> GroupList:
+def list_groups(context: ReadContext, page: PageRequest = UNPAGINATED_REQUEST) -> GroupList:
     """Return all groups or one page of them, sorted by name."""
     view = context.view
-    chosen, total = page_by_name({group: known.record.name for group, known in view.stored_groups.items()}, part)
-    return GroupList(as_of=as_of(context), groups=tuple(view_group(view, group) for group in chosen), total=total)
+    chosen, total = paginate_by_name({group: known.record.name for group, known in view.stored_groups.items()}, page)
+    return GroupList(
+        as_of=cache_freshness(context), groups=tuple(view_group(view, group) for group in chosen), total=total
+    )
 
 
-def list_resources(context: ReadContext, part: PageRequest = WHOLE_LIST) -> ResourceList:
+def list_resources(context: ReadContext, page: PageRequest = UNPAGINATED_REQUEST) -> ResourceList:
     """Return all resources or one page of them, sorted by name."""
     view = context.view
     problems = list[Problem]()
-    if part.after and (last := find_resource(view, part.after, problems, "after")):
-        part = replace(part, after=last.id)
+    if page.after and (last := find_resource(view, page.after, problems, "after")):
+        page = replace(page, after=last.id)
     elif problems and problems[0].code == "name_ambiguous":  # an unknown resource may have been deleted meanwhile
         raise Refused(problems)
-    chosen, total = page_by_name(
-        {resource: view.resource_name(known.record) for resource, known in view.stored_resources.items()}, part
+    chosen, total = paginate_by_name(
+        {resource: view.resource_name(known.record) for resource, known in view.stored_resources.items()}, page
     )
     found = tuple(view_resource(view, view.resources[resource].record) for resource in chosen)
-    return ResourceList(as_of=as_of(context), resources=found, total=total)
+    return ResourceList(as_of=cache_freshness(context), resources=found, total=total)
 
 
 def show_node(context: ReadContext, name: str, *, with_defaults: bool = False) -> NodeView:
     """Return one node. Raises Refused if there is no such node."""
-    spec = require(find_node, context.view, name)
+    spec = find_or_refuse(find_node, context.view, name)
     return view_node(context, spec.node, with_defaults=with_defaults)
 
 
 def show_group(context: ReadContext, name: str, *, with_defaults: bool = False) -> GroupView:
     """Return one group. Raises Refused if there is no such group."""
-    spec = require(find_group_or_instance, context.view, name)
+    spec = find_or_refuse(find_group_or_instance, context.view, name)
     return view_group(context.view, spec.id, with_defaults=with_defaults)
 
 
 def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool = False) -> ResourceView:
     """Return one resource. Raises Refused if there is no such resource."""
-    spec = require(find_instance_resource, context.view, name)
+    spec = find_or_refuse(find_instance_resource, context.view, name)
     manifest = context.types.find(spec.type)
     of_type = manifest.properties if manifest is not None else ()
     own = view_settings(

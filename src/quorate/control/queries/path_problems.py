@@ -22,16 +22,16 @@ from quorate.core.view.reasons import node_name, node_title
 from quorate.model.problems import Problem, error, warning
 
 
-def path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Problem]:
+def heartbeat_path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Problem]:
     """Return the problems on the network paths between the nodes that are up, such as blocked heartbeats.
 
     With `is_outdated` (a stale cache), blocked heartbeats are not reported, because a failed node would look the same.
     """
     blocked = [] if is_outdated else _blocked_heartbeat_problems(view)
-    return [*blocked, *_large_packets(view), *_strict_filters(view), *duplicate_node_problems(view)]
+    return [*blocked, *_mtu_warnings(view), *_strict_rp_filter_warnings(view), *duplicate_node_problems(view)]
 
 
-def joining_problem(view: ClusterView, node: int) -> Problem | None:
+def admission_blocked_problem(view: ClusterView, node: int) -> Problem | None:
     """Return the problem if blocked heartbeats keep the coordinator from admitting a joining node, else None."""
     coordinator = view.authority.coordinator
     if node not in view.authority.joins or coordinator is None:
@@ -69,7 +69,7 @@ def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
     return found
 
 
-def _large_packets(view: ClusterView) -> list[Problem]:
+def _mtu_warnings(view: ClusterView) -> list[Problem]:
     up = view.authority.up()
     found = []
     for network_id, network in sorted(view.networks.items(), key=lambda item: item[1].record.name):
@@ -79,12 +79,12 @@ def _large_packets(view: ClusterView) -> list[Problem]:
                 lost = view.paths[node].record.loses_large_packets.get(network_id, ())
                 pairs |= {(min(node, other), max(node, other)) for other in lost if other in up}
         if pairs:
-            name, nodes = network.record.name, _between(view, pairs, len(up))
+            name, nodes = network.record.name, _format_node_pairs(view, pairs, len(up))
             found.append(warning("network_loses_large_packets", where=f"network.{name}", network=name, nodes=nodes))
     return found
 
 
-def _strict_filters(view: ClusterView) -> list[Problem]:
+def _strict_rp_filter_warnings(view: ClusterView) -> list[Problem]:
     """Warn about multihomed nodes with strict reverse path filtering (`rp_filter`)."""
     networks = [known.record for known in view.networks.values() if known.record.carries_heartbeats]
     strict = []
@@ -96,7 +96,7 @@ def _strict_filters(view: ClusterView) -> list[Problem]:
     return [warning("strict_source_check", where="cluster", nodes=_names(view, strict))] if strict else []
 
 
-def _between(view: ClusterView, pairs: set[NodePair], up: int) -> str:
+def _format_node_pairs(view: ClusterView, pairs: set[NodePair], up: int) -> str:
     counts = {node: sum(node in pair for pair in pairs) for pair in pairs for node in pair}
     alone = sorted(node for node, count in counts.items() if count == up - 1) if up > 2 else []
     if len(alone) == 1 and len(pairs) == up - 1:

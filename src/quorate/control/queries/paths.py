@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.read_context import cache_freshness
 from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, Locality, locality_of
 from quorate.core.authority.timings import HeartbeatTiming
 from quorate.core.network.discovery import heartbeat_settings_of, locations_of, networks_without_heartbeats
@@ -22,14 +22,14 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.schema.networks import NodePaths, PathMatrix, PathView, ReceivedHeartbeat
 
 
-def node_paths(context: Context) -> NodePaths:
+def local_heartbeat_paths(context: Context) -> NodePaths:
     """Return this node's heartbeat statistics for each peer and network."""
     nodes = context.view.nodes
     shown = tuple(_path(context.view, context.node, path) for path in context.paths() if path.node in nodes)
     return NodePaths(node=context.node, paths=shown)
 
 
-def peers_up(context: Context) -> tuple[NodeSpec, ...]:
+def running_peers(context: Context) -> tuple[NodeSpec, ...]:
     """Return the other nodes that are up, so that the API can query their paths."""
     up = context.view.authority.up()
     return tuple(k.record for n, k in sorted(context.view.nodes.items()) if n in up and n != context.node)
@@ -41,14 +41,14 @@ def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
     `reported` contains the responses of other nodes. The paths of nodes that did not respond come from the store.
     """
     view = context.view
-    responses = {one.node: one for one in (node_paths(context), *reported)}
+    responses = {one.node: one for one in (local_heartbeat_paths(context), *reported)}
     paths = [path for one in responses.values() for path in one.paths]
-    for node in peers_up(context):
+    for node in running_peers(context):
         if node.node not in responses:
             paths += _recorded_paths(view, node.node)
     up = {node_name(view, node): node for node in view.authority.up()}
     shown = sorted((p for p in paths if p.sender in up), key=lambda p: (p.network, up.get(p.hearer, 0), up[p.sender]))
-    return PathMatrix(as_of=as_of(context), paths=tuple(shown))
+    return PathMatrix(as_of=cache_freshness(context), paths=tuple(shown))
 
 
 def _path(view: ClusterView, receiver: int, path: PathState) -> PathView:

@@ -10,11 +10,11 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.lookup import find_resource, require
-from quorate.control.execution.names import unknown_name
-from quorate.control.execution.read_context import TypedReadContext, as_of
-from quorate.control.execution.wait import Outcome, until_node_drained
-from quorate.control.groups.group_sets import list_sets
+from quorate.control.execution.lookup import find_or_refuse, find_resource
+from quorate.control.execution.names import unknown_name_error
+from quorate.control.execution.read_context import TypedReadContext, cache_freshness
+from quorate.control.execution.wait import WaitOutcome, until_node_drained
+from quorate.control.groups.group_sets import list_group_sets
 from quorate.control.nodes.join import MAX_NODES
 from quorate.control.queries import objects as queries
 from quorate.control.queries.heartbeats import view_heartbeat_intervals
@@ -36,7 +36,11 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSpec
 from quorate.schema.properties import ObjectProperties, PropertyList
 
-_DRAINS: Final[dict[Outcome, str]] = {"pending": "draining", "done": "completed", "failed": "failed"}
+_DRAIN_STATUS_BY_OUTCOME: Final[dict[WaitOutcome, str]] = {
+    "pending": "draining",
+    "done": "completed",
+    "failed": "failed",
+}
 
 
 def bulk_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
@@ -49,7 +53,7 @@ def bulk_properties(context: TypedReadContext, kind: str, name: str) -> dict[str
 
 
 def _full_name(view: ClusterView, kind: str, name: str) -> str:
-    return view.resource_name(require(find_resource, view, name)) if name and kind == "resource" else name
+    return view.resource_name(find_or_refuse(find_resource, view, name)) if name and kind == "resource" else name
 
 
 def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, list[ObjectProperties]]) -> PropertyList:
@@ -66,10 +70,10 @@ def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, l
         names = [one.name for one in found]
         names += [one.record.name for one in view.stored_groups.values() if "group" in kinds]
         names += [view.resource_name(one.record) for one in view.stored_resources.values() if "resource" in kinds]
-        raise Refused([unknown_name(kind or "object", name, names, "name")])
+        raise Refused([unknown_name_error(kind or "object", name, names, "name")])
     if kind and not chosen:
         chosen = [object_properties(kind, "", None, {}, {})]
-    return PropertyList(as_of=as_of(context), objects=tuple(chosen))
+    return PropertyList(as_of=cache_freshness(context), objects=tuple(chosen))
 
 
 def _cluster(context: Context) -> list[ObjectProperties]:
@@ -120,7 +124,9 @@ def _nodes(context: Context) -> list[ObjectProperties]:
             "state": seen.state,
             "node_instance_id": seen.incarnation,
             "dynamic_weight": int(spec.votes > 0),
-            "node_drain_status": _DRAINS[until_node_drained(number)(context.view)] if intent.drain else "not initiated",
+            "node_drain_status": _DRAIN_STATUS_BY_OUTCOME[until_node_drained(number)(context.view)]
+            if intent.drain
+            else "not initiated",
             "node_drain_target": intent.drain_target if intent.drain and intent.drain_target else -1,
             "node_highest_version": seen.release,
             "node_lowest_version": seen.lowest_release,
@@ -173,7 +179,7 @@ def _of_group(view: ClusterView, spec: GroupSpec) -> EffectiveValues:
 
 def _sets(context: Context) -> list[ObjectProperties]:
     made = []
-    for seen in list_sets(context).sets:
+    for seen in list_group_sets(context).sets:
         shown: dict[str, PropertyValue] = {
             "id": seen.id,
             "name": seen.name,

@@ -9,8 +9,8 @@ from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
-from quorate.control.execution.read_context import as_of, not_formed_error
-from quorate.control.execution.wait import votes_settled
+from quorate.control.execution.read_context import cache_freshness, not_formed_error
+from quorate.control.execution.wait import are_votes_settled
 from quorate.control.queries.stale_data import STORE_OUTAGE_CODES
 from quorate.core.quorum.light_witness_view import light_witness_problem, record_holder
 from quorate.core.quorum.outlook import (
@@ -31,10 +31,10 @@ from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, Forced
 from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 
-QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
+QUORUM_MODEL_NUMBERS: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
 """The number that Windows Server failover clusters use for each quorum model (QU-31)."""
 
-STALE_DATA_CODES: Final = STORE_OUTAGE_CODES | {"light_witness_waits"}
+STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_CODES | {"light_witness_waits"}
 """The codes of problems that mean that this node's view of the cluster may be stale."""
 
 
@@ -48,12 +48,12 @@ def show_quorum(context: Context) -> QuorumView:
     if spec.kind and spec.kind not in LIGHT_KINDS:
         voters.append(_voter(view, QUORUM_VOTER))
     holder = record_holder(view) if spec.kind in LIGHT_KINDS else view.quorum_holder()
-    settled = votes_settled(view)
+    settled = are_votes_settled(view)
     why = context.vote_change_blocker() or (storage_problem(view) if spec.model != "node_majority" else "")
     return QuorumView(
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         model=spec.model,
-        type=2 if spec.kind == "witness" and spec.model != "node_majority" else QUORUM_TYPES[spec.model],
+        type=2 if spec.kind == "witness" and spec.model != "node_majority" else QUORUM_MODEL_NUMBERS[spec.model],
         kind=spec.kind,
         path=spec.path,
         holder=node_name(view, holder) if holder else "",
@@ -66,7 +66,10 @@ def show_quorum(context: Context) -> QuorumView:
         prevented=context.prevents_quorum,
         settled=settled,
         waiting="" if settled else why,
-        sentences=(*(p.what for p in context.store_problems() if p.code in STALE_DATA_CODES), *_sentences(view)),
+        sentences=(
+            *(p.what for p in context.store_problems() if p.code in STALE_DATA_PROBLEM_CODES),
+            *_sentences(view),
+        ),
     )
 
 

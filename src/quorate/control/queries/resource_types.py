@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.names import type_problem, unknown_name
+from quorate.control.execution.names import unknown_name_error, unusable_type_error
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.eligibility.missing_types import different_versions, type_report
 from quorate.core.view.cluster_view import ClusterView
@@ -12,7 +12,7 @@ from quorate.model.resources.properties import PropertyDefinition
 from quorate.schema.resource_types import TypeList, TypePropertyView, TypeView
 
 
-def version_problems(view: ClusterView, text: str = "") -> list[Problem]:
+def type_version_warnings(view: ClusterView, text: str = "") -> list[Problem]:
     """Return a warning for each resource type whose version differs between nodes. `text` filters by name."""
     return [
         warning("type_versions_differ", where=f"type.{name}", type=name, versions=versions)
@@ -21,7 +21,7 @@ def version_problems(view: ClusterView, text: str = "") -> list[Problem]:
     ]
 
 
-def unusable_type_problems(view: ClusterView, name: str) -> list[Problem]:
+def unusable_type_warnings(view: ClusterView, name: str) -> list[Problem]:
     """Return a warning for each node that is up, and cannot use the registered version of a type."""
     known, reports = view.registered_types.get(name), {node: type_report(view, node) for node in view.authority.up()}
     return [
@@ -42,7 +42,9 @@ def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
         for name, known in sorted(view.registered_types.items())
         if text.casefold() in name.casefold()
     }
-    problems = version_problems(view, text) + [one for name in registered for one in unusable_type_problems(view, name)]
+    problems = type_version_warnings(view, text) + [
+        one for name in registered for one in unusable_type_warnings(view, name)
+    ]
     return TypeList(types=tuple(dict.fromkeys((*names, *registered))), registered=registered, problems=tuple(problems))
 
 
@@ -54,9 +56,9 @@ def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
     installed = types.search("")
     manifest = types.find(name) if ":" not in name or name in installed else None
     if manifest is None and name in installed:
-        raise Refused([type_problem(types, name, "name")])
+        raise Refused([unusable_type_error(types, name, "name")])
     if manifest is None:
-        raise Refused([unknown_name("resource type", name, installed, "name")])
+        raise Refused([unknown_name_error("resource type", name, installed, "name")])
     return TypeView(
         name=manifest.name,
         description=manifest.description,
@@ -65,8 +67,8 @@ def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
         version=manifest.code_version,
         is_registered=manifest.is_registered,
         problems=(
-            *(one for one in version_problems(view) if one.where == f"type.{name}"),
-            *unusable_type_problems(view, name),
+            *(one for one in type_version_warnings(view) if one.where == f"type.{name}"),
+            *unusable_type_warnings(view, name),
         ),
     )
 

@@ -14,8 +14,8 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
 
-DEFAULT_REMEDY: Final = "start the other nodes, and see the log of this node"
-STALE_AFTER_S: Final = 3.0
+DEFAULT_STORE_OUTAGE_REMEDY: Final = "start the other nodes, and see the log of this node"
+CACHE_STALE_AFTER_S: Final = 3.0
 """Seconds without a response from etcd after which the cache is reported as stale.
 
 An etcd leader election and the restart of a watch take much less time."""
@@ -27,7 +27,7 @@ STORE_OUTAGE_CODES: Final = frozenset(
 
 def stale_data_problem(context: ReadContext) -> Problem | None:
     """Return the etcd outage error if this node's cache is stale because of one, else None."""
-    if context.cache_age_s() < STALE_AFTER_S or context.view.cluster is None:
+    if context.cache_age_s() < CACHE_STALE_AFTER_S or context.view.cluster is None:
         return None  # a node without data refuses queries, and the refusal includes this problem
     return next((problem for problem in context.store_problems() if problem.code in STORE_OUTAGE_CODES), None)
 
@@ -38,31 +38,31 @@ def store_outage_remedy(
     own: NodeSpec,
     voters: frozenset[int] = frozenset(),
     *,
-    lost: Sequence[str] = (),
-    runs: bool = True,
+    missing_addresses: Sequence[str] = (),
+    member_is_running: bool = True,
 ) -> str:
     """Return advice for the administrator on how to restore this node's access to etcd.
 
     It depends on the voters whose heartbeats this node receives. `nodes` and `voters` are as last cached; `voters`
-    defaults to the nodes that have a vote. `lost` holds this node's configured addresses if none is on an active
-    interface. `runs` is False if the local etcd member is not running.
+    defaults to the nodes that have a vote. `missing_addresses` holds this node's configured addresses if none is on an active
+    interface. `member_is_running` is False if the local etcd member is not running.
     """
     named = {spec.node: spec.name for spec in nodes}
     voters = voters or frozenset(spec.node for spec in nodes if spec.votes)
-    if lost:
+    if missing_addresses:
         return (
-            f"the other nodes know this machine by {', '.join(lost)}, but no active interface has such an address. "
+            f"the other nodes know this machine by {', '.join(missing_addresses)}, but no active interface has such an address. "
             "First make sure that no other machine has these addresses: this machine could be a copy of the node. Then "
             "connect the cables, or set one of these addresses again. Later, change only one network at a time"
         )
     if report is None or not voters:
-        return DEFAULT_REMEDY
+        return DEFAULT_STORE_OUTAGE_REMEDY
     heard = {own.node, *(one.peer.node for one in report.heard if not one.silent)}
     if voters == {own.node}:
         return "this node has the only vote. See why its etcd member does not run: /var/log/quorate/etcd.log"
     ports = f"{own.client_port} and {own.peer_port}"
     idle = {one.peer.node for one in report.heard if not one.silent and not one.log_in_use}
-    idle = (idle if runs else idle | {own.node}) & voters
+    idle = (idle if member_is_running else idle | {own.node}) & voters
     if has_majority(voters, heard - idle):
         return (
             f"open TCP ports {ports} between the nodes: heartbeats arrive from a majority of the voters, but the "
@@ -107,13 +107,13 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
 
 
 def store_outage_problem(
-    age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = DEFAULT_REMEDY
+    age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = DEFAULT_STORE_OUTAGE_REMEDY
 ) -> Problem | None:
-    """Return an error if etcd has been unreachable for `age_s` >= `STALE_AFTER_S` seconds, else None.
+    """Return an error if etcd has been unreachable for `age_s` >= `CACHE_STALE_AFTER_S` seconds, else None.
 
     If etcd has not responded since this node started (`has_responded` is False), any `age_s` gives an error.
     """
-    if has_responded and age_s < STALE_AFTER_S:
+    if has_responded and age_s < CACHE_STALE_AFTER_S:
         return None
     age = f"{age_s:.0f}"
     if has_responded and lease_over:

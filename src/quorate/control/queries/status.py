@@ -5,35 +5,35 @@ from __future__ import annotations
 import shlex
 from functools import partial
 
-from quorate.control.cluster.certificate import certificate_problems
-from quorate.control.cluster.checks import failing_checks
-from quorate.control.cluster.replace_keys import key_problems
-from quorate.control.cluster.users import user_problems
-from quorate.control.execution.read_context import ReadContext, as_of, not_formed_error
-from quorate.control.groups.checkpoints import checkpoint_problems
+from quorate.control.cluster.certificate import custom_certificate_warnings
+from quorate.control.cluster.checks import failed_check_warnings
+from quorate.control.cluster.replace_keys import key_rotation_warnings
+from quorate.control.cluster.users import certificate_expiry_warnings
+from quorate.control.execution.read_context import ReadContext, cache_freshness, not_formed_error
+from quorate.control.groups.checkpoints import checkpoint_save_errors
 from quorate.control.groups.maintenance import maintenance_warnings
-from quorate.control.groups.placement_warnings import placement_rule_warnings
-from quorate.control.local_time import decision_time_at, format_at_time, format_moment
-from quorate.control.nodes.rebuild_member import member_problems
+from quorate.control.groups.placement_warnings import violated_placement_warnings
+from quorate.control.local_time import decision_time_at, format_at_time, format_local_time
+from quorate.control.nodes.rebuild_member import etcd_member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import (
-    expulsion_limit_problems,
-    fence_problems,
-    leftover_problems,
-    proof_problems,
-    stalled_problems,
-    stop_problems,
+    failed_stop_problems,
+    fence_secret_warnings,
+    pending_fencing_problems,
+    stalled_daemon_problems,
+    stray_resource_warnings,
     stuck_node_problems,
-    unmanaged_problems,
+    suspended_failover_problems,
+    unmanaged_server_problems,
 )
-from quorate.control.queries.failures import failure_problems, outage_problems
+from quorate.control.queries.failures import outage_problems, resource_failure_warnings
 from quorate.control.queries.heartbeats import view_heartbeat_intervals
 from quorate.control.queries.networks import view_networks
 from quorate.control.queries.objects import list_groups, list_nodes
-from quorate.control.queries.path_problems import joining_problem, path_problems
+from quorate.control.queries.path_problems import admission_blocked_problem, heartbeat_path_problems
 from quorate.control.queries.quorum import forced_quorum_warning
-from quorate.control.queries.resource_types import version_problems
-from quorate.control.queries.stale_data import STALE_AFTER_S
+from quorate.control.queries.resource_types import type_version_warnings
+from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.core.alerts.local_alerts import receiver_filter_problems
 from quorate.core.explain.arrival import departure_text
 from quorate.core.explain.commits import blocked_commits
@@ -106,7 +106,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         id=cluster.id,
         name=cluster.name,
         address=cluster_address(view),
-        as_of=as_of(context),
+        as_of=cache_freshness(context),
         profile=cluster.profile,
         coordinator=node_name(view, coordinator.record.node) if coordinator else "",
         epoch=view.authority.epoch,
@@ -151,13 +151,13 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if view.authority.coordinator is None:
         found.append(error("no_coordinator", steps=steps_to_get_coordinator(view, context.wall_time_s())))
     up, voters, needed = len(store.voters_up), len(store.voters), store.majority
-    if up < needed and context.cache_age_s() >= STALE_AFTER_S:
+    if up < needed and context.cache_age_s() >= CACHE_STALE_AFTER_S:
         steps = steps_to_restore_majority(view)
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context)
-    found += expulsion_limit_problems(context)
-    found += stuck_node_problems(view) + stalled_problems(view)
-    found += leftover_problems(view) + unmanaged_problems(view)
+    found += suspended_failover_problems(context)
+    found += stuck_node_problems(view) + stalled_daemon_problems(view)
+    found += stray_resource_warnings(view) + unmanaged_server_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
         why = incompatibility(view, node, view.authority.joins[node].record.software)
         if why:
@@ -179,35 +179,35 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
-    if store.further_losses == 0 and context.cache_age_s() < STALE_AFTER_S:  # listed after its cause (down nodes)
+    if store.further_losses == 0 and context.cache_age_s() < CACHE_STALE_AFTER_S:  # listed after its cause (down nodes)
         steps = steps_to_survive_voter_loss(view, context.wall_time_s())
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
     if view.cluster is not None:
         backup_status = view.backup.record if view.backup is not None else BackupStatus()
         found += backup_status_problems(view.cluster.record, backup_status, context.wall_time_s())
-    found += checkpoint_problems(view)
-    found += member_problems(view)
+    found += checkpoint_save_errors(view)
+    found += etcd_member_problems(view)
     for name in (node_name(view, node) for node in outdated_members(view) if not has_majority_without(view, node)):
         found.append(warning("member_timings_wait", where=f"node.{name}", node=name))
-    found += key_problems(view)
-    found += certificate_problems(view, context.wall_time_s())
-    found += user_problems(view, context.wall_time_s())
-    found += path_problems(view, is_outdated=context.cache_age_s() >= STALE_AFTER_S)
+    found += key_rotation_warnings(view)
+    found += custom_certificate_warnings(view, context.wall_time_s())
+    found += certificate_expiry_warnings(view, context.wall_time_s())
+    found += heartbeat_path_problems(view, is_outdated=context.cache_age_s() >= CACHE_STALE_AFTER_S)
     found += lease_choice_warnings(view)
     found += _network_problems(view)
     for key, why in sorted((view.corrupt | view.authority.corrupt).items()):
         found.append(error("record_damaged", where=key, record=key, why=why))
     found += _forecast_problems(view, context.wall_time_s())
-    found += proof_problems(view)
-    found += fence_problems(view)
-    found += stop_problems(view)
-    found += version_problems(view)
-    found += failing_checks(view)
+    found += pending_fencing_problems(view)
+    found += fence_secret_warnings(view)
+    found += failed_stop_problems(view)
+    found += type_version_warnings(view)
+    found += failed_check_warnings(view)
     found += receiver_filter_problems(view)
     outages = outage_problems(view, groups, context.wall_time_s())
-    found += failure_problems(view, context.wall_time_s(), outages)
+    found += resource_failure_warnings(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())
-    found += placement_rule_warnings(view)
+    found += violated_placement_warnings(view)
     found += _replica_problems(view)
     return found + outages
 
@@ -249,7 +249,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
 
 def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:
     """Explain why a node is not up. An incompatible release is omitted, because it is reported separately."""
-    if blocked := joining_problem(view, node):
+    if blocked := admission_blocked_problem(view, node):
         return [blocked]
     if is_admission_refused(view, node, wall_s) or node in view.ending_nodes:
         return []
@@ -315,12 +315,12 @@ def _network_problems(view: ClusterView) -> list[Problem]:
     ]
     carrying = [network for network in networks if network.role in {"cluster", "both"}]
     if len(carrying) == 1 and len(view.nodes) > 1:
-        name, steps = carrying[0].name, _steps_to_second_network(view, networks)
+        name, steps = carrying[0].name, _second_network_remedy(view, networks)
         found.append(warning("network_single", where=f"network.{name}", network=name, steps=steps))
     return found
 
 
-def _steps_to_second_network(view: ClusterView, networks: tuple[NetworkView, ...]) -> str:
+def _second_network_remedy(view: ClusterView, networks: tuple[NetworkView, ...]) -> str:
     for network in networks:
         role = {"client": "both", "none": "cluster"}.get(network.role)
         if role is not None and network.state == "up" and len(network.interfaces) == len(view.nodes):
@@ -352,7 +352,7 @@ def _eviction_problems(view: ClusterView, node: int, wall_s: float) -> list[Prob
 def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall_s: float) -> Problem:
     name, until, times = (
         node_name(view, node),
-        format_moment(view, wall_s, kept_out.until_s),
+        format_local_time(view, wall_s, kept_out.until_s),
         pluralize(kept_out.failures, "time"),
     )
     where, steps = f"node.{name}", "; ".join(steps_to_bring_node_up(view, node, wall_s))

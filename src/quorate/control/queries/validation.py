@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import ReadContext
-from quorate.control.nodes.join import joining_problems
+from quorate.control.nodes.join import validate_join_request
 from quorate.control.queries.status import cluster_status
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.report import build_report
@@ -40,7 +40,9 @@ def validation_report(
     return build_report(measured, at)
 
 
-def joining_refusals(context: Context, machines: Mapping[str, EnrolmentRequest]) -> dict[str, tuple[Problem, ...]]:
+def join_problems_by_machine(
+    context: Context, machines: Mapping[str, EnrolmentRequest]
+) -> dict[str, tuple[Problem, ...]]:
     """Return, for each machine, everything that would prevent it from joining the cluster now.
 
     Raises Refused if this node has not read the store yet.
@@ -49,7 +51,7 @@ def joining_refusals(context: Context, machines: Mapping[str, EnrolmentRequest])
     if view.cluster is None:
         raise Refused([error("cluster_not_formed")])
     cluster, now_s = view.cluster.record, context.wall_time_s()
-    return {name: tuple(joining_problems(view, cluster, request, now_s)) for name, request in machines.items()}
+    return {name: tuple(validate_join_request(view, cluster, request, now_s)) for name, request in machines.items()}
 
 
 def _measured_path(path: PathView) -> MeasuredPath:

@@ -114,13 +114,15 @@ class MemberRebuild:
         # Import the command code lazily, in a thread, so that the daemon starts fast.
         await in_thread(importlib.import_module, "quorate.control.nodes.rebuild_member")
         from quorate.control.execution import executor
-        from quorate.control.nodes.rebuild_member import rebuild_member
+        from quorate.control.nodes.rebuild_member import rebuild_etcd_member
         from quorate.schema.nodes import RebuildRequest
 
         name, request = self._view.nodes[self._context.node].record.name, RebuildRequest(force=True)
         change_context = executor.new_change_context(self._api, name, self._problem)
         try:
-            await executor.execute(self._api, lambda view, at: rebuild_member(view, name, request, at), change_context)
+            await executor.execute(
+                self._api, lambda view, at: rebuild_etcd_member(view, name, request, at), change_context
+            )
         except (executor.TemporarilyRefused, executor.ChangeOutcomeUnknown, Refused) as problem:
             log.warning("database member", detail=f"the etcd member is not rebuilt yet: {problem}")
             return False

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.certificates import parse_certificate
-from quorate.control.cluster.users import WARN_DAYS
+from quorate.control.cluster.users import EXPIRY_WARNING_DAYS
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.quorum.configuration import QuorumSpec
@@ -72,7 +72,7 @@ class WitnessCheck:
             return
         self._missed = 0
         end = (await in_thread(parse_certificate, response.certificate)).expires_at  # may import a large library
-        expires_soon = (end - dt.datetime.now(dt.UTC)).days < WARN_DAYS
+        expires_soon = (end - dt.datetime.now(dt.UTC)).days < EXPIRY_WARNING_DAYS
         self.problem = warning("witness_certificate_expires", where="quorum", at=end.date()) if expires_soon else None
         # If the witness host has no member yet, or has lost its data, it reports that itself.
         self.storage_status = StorageProcessStatus(

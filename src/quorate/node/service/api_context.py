@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Literal
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.worker.process import WORKER_LIMITS, WorkerProcess
-from quorate.control.execution.access import Caller, caller_with_key
+from quorate.control.execution.access import Caller, caller_for_public_key
 from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
@@ -43,7 +43,7 @@ from quorate.schema.validation import MachineFacts
 
 if TYPE_CHECKING:
     from quorate.control.events.stream import EventBus
-    from quorate.control.execution.context import CacheChanges
+    from quorate.control.execution.context import CacheChangeNotifier
     from quorate.control.execution.resource_types import TypeCatalogue
 
 RETRY_INTERVAL_S = 0.3
@@ -99,7 +99,7 @@ class ApiContext:
         return self.event_bus
 
     @property
-    def changes(self) -> CacheChanges:
+    def changes(self) -> CacheChangeNotifier:
         """The cache's change notifications, for code that waits for a change."""
         return self.events
 
@@ -128,7 +128,7 @@ class ApiContext:
         context = self._context
         read = {known: user.record for known, user in self.view.users.items()}
         users = read if self.view.cluster is not None else context.saved_cluster.users
-        return caller_with_key(key, context.nodes(), users, context.wall_time_s())
+        return caller_for_public_key(key, context.nodes(), users, context.wall_time_s())
 
     def report(self) -> Report | None:
         """Return the latest report of the sentinel."""

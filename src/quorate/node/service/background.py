@@ -9,7 +9,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.control.queries.blocked import expulsion_limit_problems
+from quorate.control.queries.blocked import suspended_failover_problems
 from quorate.model.backup.archive import BackupArchive
 from quorate.model.problems import Problem
 from quorate.model.records import StoreSnapshot, WatchBatch
@@ -104,7 +104,7 @@ class BackgroundTasks:
             context,
             api.alert_sender,
             api.entropy,
-            causes=lambda: (*self.compaction.problems, *expulsion_limit_problems(api), *api.store_problems()),
+            causes=lambda: (*self.compaction.problems, *suspended_failover_problems(api), *api.store_problems()),
             cannot_record=lambda: self.alerts.cannot_record or bool(self.compaction.problems),
             is_stopping=is_stopping,
             started_s=start_time_ticks(os.getppid()) / os.sysconf("SC_CLK_TCK"),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 
-from quorate.control.nodes.rebuild_member import failed_tasks_problem, member_failure_problem, member_older_problem
+from quorate.control.nodes.rebuild_member import failed_tasks_warning, member_failure_error, stale_member_data_error
 from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_problem, store_outage_remedy
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.versions import functional_level, incompatibility
@@ -76,7 +76,7 @@ class NodeProblems(LocalValue):
         runs = "etcd" in context.processes
         voters = frozenset(spec.node for spec in nodes if spec.votes)
         voters |= {QUORUM_VOTER} if context.quorum_spec.votes else set()
-        remedy = store_outage_remedy(report, nodes, own, voters, lost=lost, runs=runs)
+        remedy = store_outage_remedy(report, nodes, own, voters, missing_addresses=lost, member_is_running=runs)
         forcing = plan_force_quorum(
             own.node,
             age.own_log,
@@ -110,14 +110,14 @@ class NodeProblems(LocalValue):
         what, known = self.background.member_age.problem(), context.view.store_member_status(context.node)
         if not what or (known is not None and known.fails):
             return None  # the store already reports this problem to every node
-        return member_older_problem(context.own_spec().name, what)
+        return stale_member_data_error(context.own_spec().name, what)
 
     def _failed_tasks(self) -> Problem | None:
         """Return a problem for failed background tasks that etcd does not show: the reporting task can fail too."""
         failed, known = self.context.supervisor.failures(), self.context.view.store_member_status(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
             return None
-        return failed_tasks_problem(self.context.own_spec().name, failed)
+        return failed_tasks_warning(self.context.own_spec().name, failed)
 
     def _older_release(self) -> Problem | None:
         """Return a problem if this node runs a release that is too old for the cluster.
@@ -137,4 +137,4 @@ class NodeProblems(LocalValue):
             return None  # the store already reports this problem to every node
         detail = port_in_use_message(ports.port, ports.program)
         status = MemberStatus(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
-        return member_failure_problem(own.name, status)
+        return member_failure_error(own.name, status)

@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from quorate.control.execution.secret_values import SecretHolder, secret_binding
+from quorate.control.execution.secret_values import SecretHolder, secret_associated_data
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Refused, error, quoted
@@ -170,7 +170,11 @@ class _Reader(LocalValue):
         for holder in holders:
             for name, secret in holder.secrets.items():
                 try:
-                    value = self._secret_keys.open(secret, secret_binding(holder, name)) if not secret.missing else ""
+                    value = (
+                        self._secret_keys.open(secret, secret_associated_data(holder, name))
+                        if not secret.missing
+                        else ""
+                    )
                 except CannotDecrypt:
                     continue
                 found.update(secret_parts(value), secret_parts(value, has_names=isinstance(value, list)))

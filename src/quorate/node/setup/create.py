@@ -18,9 +18,9 @@ from typing import Final, cast
 
 from quorate.adapters import pki
 from quorate.adapters.contexts import ClientContext, save_context
-from quorate.control.cluster.core_group import change_address
+from quorate.control.cluster.core_group import change_cluster_address
 from quorate.control.execution.change import ChangeContext
-from quorate.control.execution.names import name_problems, name_taken, unknown_name
+from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.authority.timings import PROFILES
 from quorate.core.view.cluster_view import ClusterView
@@ -163,7 +163,7 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
     """Build the initial records of the cluster and its first node. Raises Refused if the options are invalid."""
     problems = name_problems(options.name, "name") + name_problems(options.node_name, "node_name", host=True)
     if options.profile not in PROFILES:
-        problems.append(unknown_name("profile", options.profile, PROFILES, "profile"))
+        problems.append(unknown_name_error("profile", options.profile, PROFILES, "profile"))
     everything, network_problems = _interfaces(options.networks, options.client_networks)
     problems += network_problems
     interfaces = {name: interface for name, interface in everything.items() if name in options.networks}
@@ -204,7 +204,7 @@ def _interfaces(
 ) -> tuple[dict[str, Interface], list[Problem]]:
     names = [*networks, *client_networks]
     problems = [
-        name_taken("network", name, f"network.{name}" if number < len(networks) else f"client_network.{name}")
+        name_in_use_error("network", name, f"network.{name}" if number < len(networks) else f"client_network.{name}")
         for number, name in enumerate(names)
         if name.casefold() in map(str.casefold, names[:number])
     ]
@@ -287,7 +287,7 @@ def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> di
         audit_id="",
         types=InstalledTypes(),
     )
-    change = change_address(view, address, change_context)
+    change = change_cluster_address(view, address, change_context)
     return {write.key: write.value for write in change.writes if isinstance(write, Put)}
 
 

@@ -10,7 +10,7 @@ import contextlib
 from pathlib import Path
 
 from quorate.adapters.etcd.data_file import UnreadableDataFile, data_file_path, has_mismatched_wal, read_applied_index
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import unknown_name_error
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
 from quorate.model.cluster.nodes import NodeSpec
@@ -123,7 +123,7 @@ def _lost(
     if identity.name.casefold() in named:
         problems.append(error("lost_node_is_this_node", where="without", node=identity.name))
     known = {spec.name.casefold() for spec in saved_cluster.nodes} | {"quorum"}
-    problems += [unknown_name("node", name, known, "without") for name in without if name.casefold() not in known]
+    problems += [unknown_name_error("node", name, known, "without") for name in without if name.casefold() not in known]
     unnamed = [spec.name for spec in others if spec.name.casefold() not in named]
     quorum_votes = bool(saved_cluster.quorum.votes or saved_cluster.quorum.vote_pending)
     if quorum_votes and "quorum" not in named:

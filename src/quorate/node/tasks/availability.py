@@ -11,7 +11,7 @@ from collections.abc import Collection
 from functools import partial
 from typing import Final
 
-from quorate.control.local_time import month_at, zone_of
+from quorate.control.local_time import load_time_zone, month_and_end_at
 from quorate.core.incidents.availability import ALIVE_INTERVAL_S, changed_records, record_quorum_loss
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
@@ -62,7 +62,7 @@ class AvailabilityTask:
         if self._known_of_epoch != coordinator.record.epoch:
             await self._read(wall_s)
             self._known_of_epoch = coordinator.record.epoch
-        month_of = partial(month_at, zone_of(self._view.cluster_spec.time_zone))
+        month_of = partial(month_and_end_at, load_time_zone(self._view.cluster_spec.time_zone))
         made = changed_records(self._view, self.recorder, self._known, wall_s, month_of)
         writes = list[Write]()
         stopping = all(self._view.node_intent(node).stopping for node in self._view.authority.up())

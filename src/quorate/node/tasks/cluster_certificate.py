@@ -10,7 +10,7 @@ import importlib
 from collections.abc import Callable
 from typing import Final
 
-from quorate.control.cluster.certificate import certificate_names, certificate_record, needs_new_certificate
+from quorate.control.cluster.certificate import build_certificate_record, needs_new_certificate, subject_alt_names
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import encode
@@ -77,8 +77,8 @@ class ClusterCertificateTask:
         await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
         from quorate.node.keys.certificate_signer import sign_for_cluster
 
-        certificate, key = await in_thread(sign_for_cluster, directory, certificate_names(view))
-        made = certificate_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
+        certificate, key = await in_thread(sign_for_cluster, directory, subject_alt_names(view))
+        made = build_certificate_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
         guards = (
             Unchanged(keys.COORDINATOR, coordinator_revision),
             guard(keys.CLUSTER_CERTIFICATE, view.cluster_certificate),

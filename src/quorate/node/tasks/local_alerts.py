@@ -13,8 +13,8 @@ from functools import partial
 from typing import Final
 
 from quorate.adapters.encryption import Keyring
-from quorate.control.local_time import format_moment
-from quorate.control.queries.stale_data import STALE_AFTER_S, STORE_OUTAGE_CODES
+from quorate.control.local_time import format_local_time
+from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S, STORE_OUTAGE_CODES
 from quorate.core.alerts.cluster_alerts import Phase, alert_of, with_result
 from quorate.core.alerts.local_alerts import START_HOLD_S, LocalAlerts, describe_local_state, has_coordinator, is_sender
 from quorate.model import keys
@@ -99,7 +99,7 @@ class LocalAlertTask:
 
     def _trouble(self) -> str:
         """Describe why cluster alerts do not work, as a phrase to follow the node's name. Return "" if they work."""
-        if not self._context.cache_updated_at or self._context.cache_age_s() >= STALE_AFTER_S:
+        if not self._context.cache_updated_at or self._context.cache_age_s() >= CACHE_STALE_AFTER_S:
             return "has had no response from the cluster database"
         if self._cannot_record():
             return "has been unable to record alerts"
@@ -124,7 +124,7 @@ class LocalAlertTask:
             where=f"node.{name}",
             node=name,
             trouble=trouble,
-            since=format_moment(context.view, wall_s, wall_s - age_s),
+            since=format_local_time(context.view, wall_s, wall_s - age_s),
             steps=cause.remedy if cause is not None else f"see the cause on {name}: quorate status",
         )
         made = alert_of(problem, create_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)

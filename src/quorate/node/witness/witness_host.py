@@ -35,7 +35,7 @@ from quorate.api.listeners.unauthenticated import (
 from quorate.client.errors import CallFailed
 from quorate.client.first_request import post_once
 from quorate.client.known_servers import PinnedKeysSSLContext
-from quorate.control.nodes.join_witness import witnessed_node
+from quorate.control.nodes.join_witness import node_info_for_witness
 from quorate.core.authority.timings import PROFILES
 from quorate.core.membership.etcd_versions import version_change_problems
 from quorate.core.quorum.member_rollback import OlderLog
@@ -356,7 +356,9 @@ class WitnessedCluster:
         request = RangeRequest(key=of_nodes.encode(), range_end=range_end(of_nodes), serializable=True)
         try:
             response = await own.range(request, timeout_s=CHECK_INTERVAL_S)
-            nodes = tuple(witnessed_node(decode(found.value, NodeSpec, found.key.decode())) for found in response.kvs)
+            nodes = tuple(
+                node_info_for_witness(decode(found.value, NodeSpec, found.key.decode())) for found in response.kvs
+            )
             response = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
             profile = next((decode(found.value, ClusterSpec).profile for found in response.kvs), self._record.profile)
             running, data = parse_versions((await own.http_get(self._own_endpoint, "/version")).encode())

@@ -14,7 +14,7 @@ from quorate.control.cluster.properties import resume_failover
 from quorate.control.execution.group_state import state_of_group
 from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
-from quorate.control.nodes.confirm_off import confirm_off
+from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.status import cluster_status
 from quorate.core.alerts.cluster_alerts import START_HOLD_S, AlertTracker
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
@@ -225,4 +225,4 @@ class RecoveryChecker:
         report = loop.sentinel_report if loop else None
         heard = frozenset(one.peer.node for one in report.heard if not one.silent) if report else frozenset[int]()
         request = ConfirmOffRequest(name=name)
-        return site.command(reader.view, lambda view, made: confirm_off(view, name, request, heard, made))
+        return site.command(reader.view, lambda view, made: confirm_node_off(view, name, request, heard, made))

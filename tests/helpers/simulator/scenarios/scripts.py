@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext
-from quorate.control.nodes.confirm_off import confirm_off
+from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.cluster.membership import MemberRecord
@@ -143,7 +143,9 @@ def confirm(world: World, asked: int, victim: int) -> None:
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
     change_context = ChangeContext(author="ann", reason="", at="", at_s=0.0, id="", audit_id=f"confirm-{victim}")
     try:
-        change = confirm_off(service.view, str(victim), ConfirmOffRequest(name=f"node{victim}"), heard, change_context)
+        change = confirm_node_off(
+            service.view, str(victim), ConfirmOffRequest(name=f"node{victim}"), heard, change_context
+        )
     except Refused:
         world.at(world.now + 0.01, lambda: confirm(world, asked, victim))
         return

@@ -93,14 +93,14 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
 
 
 def _check(session: Session, path: Path) -> None:
-    from quorate.control.backup.restore_checks import object_problems
+    from quorate.control.backup.restore_checks import validate_backup_objects
     from quorate.control.backup.restore_selection import read_contents
     from quorate.model.problems import Problem, Refused, has_errors
     from quorate.node.service.resource_types import InstalledTypes
 
     backup = read_valid_backup(path)[0]
     problems: list[Problem] = []
-    problems += object_problems(backup, read_contents(backup, problems), InstalledTypes())
+    problems += validate_backup_objects(backup, read_contents(backup, problems), InstalledTypes())
     if has_errors(problems):
         raise Refused(problems)
     manifest = backup.manifest
@@ -149,7 +149,7 @@ def show_snapshot(session: Session, path: str | None) -> None:
     Example:
       quorate cluster show-snapshot
     """
-    from quorate.control.backup.store_snapshot import view_snapshot
+    from quorate.control.backup.store_snapshot import summarize_snapshot
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
 
@@ -157,7 +157,7 @@ def show_snapshot(session: Session, path: str | None) -> None:
     if path is None and not copy_path.exists():
         raise Refused([error("copy_missing", where=str(copy_path), file=copy_path)])
     found = read_valid_backup(copy_path)[0]
-    shown = view_snapshot(found, _age_s(found.manifest.at, copy_path))
+    shown = summarize_snapshot(found, _age_s(found.manifest.at, copy_path))
     if session.as_json:
         return session.print_json(shown)
     _print_snapshot(shown)
