@@ -19,10 +19,10 @@ from collections import defaultdict
 from real_nodes.replicated_disks import FAILURES, written_disk
 
 from figures import LEFT_OUT, exit_status, report, report_runs, sized
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 
 KINDS = sorted(FAILURES.keys() - {"move"})
-TAKEOVER_TARGET_S = WIDE.takeover_bound_s + 2.0
+TAKEOVER_TARGET_S = WIDE_TIMINGS.takeover_bound_s + 2.0
 
 
 def main() -> None:

@@ -13,8 +13,8 @@ from in_memory.command_line import CommandLine
 
 from quorate.api.routes import ROUTES
 from quorate.control.execution import wait
-from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
-from quorate.core.view.clones import working_nodes
+from quorate.core.forecast.simulate_owner import is_assignment_satisfied, simulate_assignment
+from quorate.core.view.clones import healthy_instance_nodes
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
@@ -37,7 +37,7 @@ def settle(line: CommandLine) -> None:
             for now in [known.record for known in view.assignments.values() if view.owner_is_up(known.record)]:
                 status, intent = view.group_status(now), view.intents.get(now.group)
                 is_seen = status is not None and status.intent == (intent.revision if intent else 0)
-                if not (is_seen and status is not None and (status.gives_up or has_nothing_to_do(view, now))):
+                if not (is_seen and status is not None and (status.gives_up or is_assignment_satisfied(view, now))):
                     made, _ = simulate_assignment(view, now, world.wall_time_s())
                     if made != status:
                         await world.put((keys.status_group(now.owner, now.group), made))
@@ -154,7 +154,7 @@ def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLin
     proxy.run("group", "start", f"proxy@{owner}")
     assert wait.until_group_online(group)(view) == "pending"
     settle(proxy)
-    assert (wait.until_group_online(group)(view), working_nodes(view, group)) == ("done", [1, 2, 3])
+    assert (wait.until_group_online(group)(view), healthy_instance_nodes(view, group)) == ("done", [1, 2, 3])
 
 
 def test_preview_and_forecast_tell_what_happens_to_copies(proxy: CommandLine) -> None:
@@ -227,7 +227,7 @@ def test_lower_number_of_copies_keeps_the_one_with_the_address(proxy: CommandLin
     settle(proxy)
     proxy.run("group", "set", "proxy", "copies=2")
     settle(proxy)
-    assert working_nodes(proxy.world.view, proxy.world.group_id("proxy")) == [1, 3]
+    assert healthy_instance_nodes(proxy.world.view, proxy.world.group_id("proxy")) == [1, 3]
     proxy.run("group", "set", "proxy", "needs_labels=gpu")
     assert "does not have the label gpu" in proxy.run("status", "--json")
     proxy.run("node", "pause", "node2")

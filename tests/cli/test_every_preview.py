@@ -10,7 +10,7 @@ from in_memory.command_line import CommandLine
 from in_memory.node_in_memory import NodeInMemory
 from own_user import OWN_USER
 
-from quorate.core.network.discovery import discover
+from quorate.core.network.discovery import discover_networks
 from quorate.model import keys
 from quorate.model.base import Value
 from quorate.model.cluster.drills import Drill
@@ -147,7 +147,9 @@ def test_every_command_that_changes_the_cluster_has_a_preview_test() -> None:
 
 async def arrange(world: NodeInMemory) -> None:
     """Write what the coordinator and the owners would write: networks, assignments, and a silent node with a group."""
-    networks: list[tuple[str, Value]] = [(keys.SPEC_NETWORK + one.id, one) for one in discover(world.view).networks]
+    networks: list[tuple[str, Value]] = [
+        (keys.SPEC_NETWORK + one.id, one) for one in discover_networks(world.view).networks
+    ]
     card = AdapterStatus(name="eth0", addresses=("127.0.1.1/24",))
     adapters = AdaptersStatus(node=1, incarnation="1.a", adapters=(card,))
     await world.put(

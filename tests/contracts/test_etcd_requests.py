@@ -54,7 +54,7 @@ from quorate.adapters.etcd.messages import (
     WatchResponse,
 )
 from quorate.adapters.etcd.protobuf import encode
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.model.base import replace
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
@@ -207,7 +207,7 @@ async def test_member_in_a_far_site_is_reached_with_the_profile_wide(tmp_path: P
     with socket.create_server(("127.0.0.1", 0)) as listener:
         served = asyncio.ensure_future(in_thread(answer_late, listener))
         urls = [f"https://127.0.0.1:{listener.getsockname()[1]}", "https://127.0.0.1:1"]
-        async with EtcdClient(urls, tls=client_context(files), connect_s=WIDE.connect_timeout_s) as etcd_client:
+        async with EtcdClient(urls, tls=client_context(files), connect_s=WIDE_TIMINGS.connect_timeout_s) as etcd_client:
             assert not (await etcd_client.range(RangeRequest(b"/k"), timeout_s=RETRY_FOR_S)).kvs
         await served
 

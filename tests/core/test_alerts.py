@@ -5,13 +5,13 @@ from __future__ import annotations
 from itertools import count, pairwise
 
 from quorate.core.alerts.cluster_alerts import (
-    HOLD_S,
-    MAX_TRIES,
+    ALERT_DELAY_S,
+    GROUP_START_ALERT_DELAY_S,
+    MAX_DELIVERY_ATTEMPTS,
     RESOLVE_AFTER_S,
-    START_HOLD_S,
     AlertTracker,
-    due_messages,
-    with_result,
+    due_notifications,
+    with_delivery_result,
 )
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
@@ -46,14 +46,14 @@ class Cluster:
 
     def told(self, now_s: float, why_not: str = "") -> list[tuple[str, str]]:
         """Send all messages that are due. Return what was sent to whom."""
-        due = list(due_messages(self.view, now_s))
+        due = list(due_notifications(self.view, now_s))
         for alert, receiver, phase in due:
-            self.record(with_result(self.view.alerts[alert.id].record, receiver.name, phase, now_s, why_not))
+            self.record(with_delivery_result(self.view.alerts[alert.id].record, receiver.name, phase, now_s, why_not))
         return [(receiver.name, phase) for _, receiver, phase in due]
 
 
 def test_problem_that_lasts_is_told_once_and_its_end_too() -> None:
-    cluster, hold_s = Cluster(), HOLD_S["error"]
+    cluster, hold_s = Cluster(), ALERT_DELAY_S["error"]
     assert cluster.at(0.0, problem()) == []
     assert cluster.at(hold_s - 1, problem()) == []
     (alert,) = cluster.at(hold_s, problem())
@@ -75,19 +75,19 @@ def test_problem_that_lasts_is_told_once_and_its_end_too() -> None:
 
 def test_group_that_is_not_online_has_time_to_start_before_an_error_is_told() -> None:
     cluster, not_online = Cluster(), problem("group_not_online")
-    assert cluster.at(0.0, not_online) == cluster.at(START_HOLD_S - 1, not_online) == []
-    assert [alert.severity for alert in cluster.at(START_HOLD_S, not_online)] == ["error"]
+    assert cluster.at(0.0, not_online) == cluster.at(GROUP_START_ALERT_DELAY_S - 1, not_online) == []
+    assert [alert.severity for alert in cluster.at(GROUP_START_ALERT_DELAY_S, not_online)] == ["error"]
 
 
 def test_short_problems_and_short_warnings_are_not_told() -> None:
     cluster, warned = Cluster(), problem(severity=Severity.WARNING)
     cluster.at(0.0, problem())
     cluster.at(1.0)
-    assert cluster.at(HOLD_S["error"] + 1, problem()) == []
+    assert cluster.at(ALERT_DELAY_S["error"] + 1, problem()) == []
     cluster = Cluster()
     cluster.at(0.0, warned)
-    assert cluster.at(HOLD_S["warning"] - 1, warned) == []
-    assert cluster.at(HOLD_S["warning"], warned)
+    assert cluster.at(ALERT_DELAY_S["warning"] - 1, warned) == []
+    assert cluster.at(ALERT_DELAY_S["warning"], warned)
 
 
 def test_next_coordinator_goes_on_with_the_same_alert_and_id() -> None:
@@ -96,7 +96,7 @@ def test_next_coordinator_goes_on_with_the_same_alert_and_id() -> None:
     (alert,) = cluster.at(10.0, problem())
     cluster.watch = AlertTracker()  # the next coordinator knows only what is recorded
     assert cluster.at(11.0, problem()) == cluster.at(99.0, problem()) == []
-    assert [found.id for found, _, _ in due_messages(cluster.view, 12.0)] == [alert.id]
+    assert [found.id for found, _, _ in due_notifications(cluster.view, 12.0)] == [alert.id]
 
 
 def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> None:
@@ -135,7 +135,7 @@ def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> No
     for now_s in (200.0, 200.0 + RESOLVE_AFTER_S):
         cluster.at(now_s, fragile)
     assert cluster.told(220.0) == [("all", "ended")]
-    assert cluster.told(200.0 + HOLD_S["warning"]) == [("all", "began")], "the warning has outlasted its cause"
+    assert cluster.told(200.0 + ALERT_DELAY_S["warning"]) == [("all", "began")], "the warning has outlasted its cause"
 
 
 def test_failure_that_a_drill_has_caused_is_told_as_a_drill() -> None:
@@ -170,7 +170,7 @@ def test_message_that_fails_is_sent_again_with_growing_pauses_until_it_is_given_
             times.append(now_s)
     assert times[:4] == [10, 20, 40, 80]
     assert max(later - previous for previous, later in pairwise(times)) == 600
-    assert len(times) == MAX_TRIES
+    assert len(times) == MAX_DELIVERY_ATTEMPTS
 
 
 def test_alert_that_ended_before_anybody_was_told_needs_one_message() -> None:
@@ -187,5 +187,5 @@ def test_alert_that_ended_before_anybody_was_told_needs_one_message() -> None:
 def test_alert_is_not_delayed_by_a_clock_that_was_set_back() -> None:
     cluster = Cluster()
     assert cluster.at(10_000.0, problem()) == cluster.at(5000.0, problem()) == []
-    assert cluster.at(5000.0 + HOLD_S["error"], problem())
+    assert cluster.at(5000.0 + ALERT_DELAY_S["error"], problem())
     assert cluster.told(5100.0, "no answer") == cluster.told(1000.0) == [("Ops", "began")]

@@ -11,9 +11,9 @@ from quorate.core.drills import (
     drain_intent,
     drill_outcome,
     drill_violations,
+    next_scheduled_drill_node,
     resume_intent,
-    scheduled_node,
-    with_result,
+    with_drill_outcome,
 )
 from quorate.core.incidents.interruptions import EndedInterruption
 from quorate.core.view.decision_time import DecisionTime
@@ -97,7 +97,9 @@ def test_drill_ends_when_the_cluster_works_again_and_its_result_has_the_times(cl
     ending = drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 2)
     assert ending == DrillOutcome("succeeded")
     earlier = replace(AWAY.interruption, since_s=BEGAN_S - 60)
-    done = with_result(cluster.view, DRAIN, ending, (AWAY, EndedInterruption("g", earlier, BEGAN_S - 50)), BEGAN_S + 2)
+    done = with_drill_outcome(
+        cluster.view, DRAIN, ending, (AWAY, EndedInterruption("g", earlier, BEGAN_S - 50)), BEGAN_S + 2
+    )
     assert (done.state, done.groups) == ("succeeded", (DrilledGroup(name="g", away_ms=3000),))
     killed = replace(DRAIN, kind="kill")
     assert drill_outcome(cluster.view, killed, (), BEGAN_S + 2) is None, "the node was not killed yet"
@@ -133,12 +135,15 @@ def test_drill_is_stopped_and_undone_if_another_node_fails(cluster: Cluster) -> 
 
 def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:
     day_s = 86_400.0
-    assert scheduled_node(cluster.view, 3, day_s) == 0
+    assert next_scheduled_drill_node(cluster.view, 3, day_s) == 0
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", drill_interval_days=7))
-    assert (scheduled_node(cluster.view, 3, day_s), scheduled_node(cluster.view, 4, day_s)) == (1, 0)
+    assert (next_scheduled_drill_node(cluster.view, 3, day_s), next_scheduled_drill_node(cluster.view, 4, day_s)) == (
+        1,
+        0,
+    )
     cluster.put(keys.DRILL + "1", replace(DRAIN, id="1", requested_s=day_s, state="succeeded"))
-    assert scheduled_node(cluster.view, 3, 7 * day_s) == 0
-    assert scheduled_node(cluster.view, 3, 8 * day_s) == 2
+    assert next_scheduled_drill_node(cluster.view, 3, 7 * day_s) == 0
+    assert next_scheduled_drill_node(cluster.view, 3, 8 * day_s) == 2
 
 
 def test_drill_fails_at_its_time_limit_and_says_what_has_not_happened(cluster: Cluster) -> None:

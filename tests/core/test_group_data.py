@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from quorate.core.programs.group_data import write_key
+from quorate.core.programs.group_data import apply_key_write
 from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model.problems import Problem
 from quorate.model.resources.group_data import MAX_KEYS, MAX_VALUE_BYTES, GroupData
 
 
 def written(data: GroupData, name: str, value: bytes | None, condition: str = "", request: str = "") -> GroupData:
-    result = write_key(data, name, value, condition=condition, request=request or f"{data.version + 1}")
+    result = apply_key_write(data, name, value, condition=condition, request=request or f"{data.version + 1}")
     assert isinstance(result, GroupData), result
     return result
 
 
 def refused(data: GroupData, name: str, value: bytes | None = b"", condition: str = "") -> str:
-    result = write_key(data, name, value, condition=condition, request="new")
+    result = apply_key_write(data, name, value, condition=condition, request="new")
     assert isinstance(result, Problem)
     return result.code
 
@@ -34,7 +34,7 @@ def test_key_is_written_only_if_it_has_the_expected_version() -> None:
 def test_repeated_request_changes_nothing_even_after_a_later_write() -> None:
     first = written(GroupData(), "a", b"1", request="x")
     later = written(first, "a", b"2", request="y")
-    assert write_key(later, "a", b"1", condition="0", request="x") is later
+    assert apply_key_write(later, "a", b"1", condition="0", request="x") is later
 
 
 def test_group_cannot_store_more_than_its_quota() -> None:

@@ -4,8 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.core.housekeeping.backup_schedule import RETRY_S, backup_status_problems, is_due, schedule_problems
-from quorate.core.housekeeping.history_retention import DAY_S, HistoryRef, records_to_delete, tokens_to_delete
+from quorate.core.housekeeping.backup_schedule import (
+    BACKUP_RETRY_INTERVAL_S,
+    backup_status_problems,
+    is_backup_due,
+    schedule_problems,
+)
+from quorate.core.housekeeping.history_retention import SECONDS_PER_DAY, HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import TokenRecord
@@ -27,7 +32,7 @@ def test_id_of_a_history_entry_contains_its_time() -> None:
 
 
 def test_oldest_history_entries_are_deleted_first_and_very_new_ones_stay() -> None:
-    entries = [entry(revision, age_s=(100 - revision) * DAY_S) for revision in range(1, 100)]
+    entries = [entry(revision, age_s=(100 - revision) * SECONDS_PER_DAY) for revision in range(1, 100)]
     old = records_to_delete(reversed(entries), NOW_S, keep_days=10, keep_number=1000)
     assert [one.revision for one in old] == list(range(1, 91)), "ten days and more"
     many = records_to_delete(entries, NOW_S, keep_days=1000, keep_number=9)
@@ -47,9 +52,9 @@ def test_expired_tokens_are_deleted_when_they_are_too_old_or_too_many() -> None:
         ("good", token(-10)),
         ("used", token(-10, "k")),
         ("just", token(10)),
-        ("old", token(8 * DAY_S)),
-        ("new", token(DAY_S)),
-        ("newer", token(DAY_S / 2, "k")),
+        ("old", token(8 * SECONDS_PER_DAY)),
+        ("new", token(SECONDS_PER_DAY)),
+        ("newer", token(SECONDS_PER_DAY / 2, "k")),
     ]
     assert set(tokens_to_delete(tokens, NOW_S, keep_days=7, keep_number=9)) == {"old"}
     assert set(tokens_to_delete(tokens, NOW_S, keep_days=7, keep_number=1)) == {"old", "new"}
@@ -60,16 +65,16 @@ def test_expired_tokens_are_deleted_when_they_are_too_old_or_too_many() -> None:
     [
         (3599.0, 0, False),
         (3600.0, 0, True),
-        (RETRY_S - 1, 2, False),
-        (RETRY_S, 2, True),
+        (BACKUP_RETRY_INTERVAL_S - 1, 2, False),
+        (BACKUP_RETRY_INTERVAL_S, 2, True),
         (-30.0, 0, False),
         (-9999.0, 0, True),
     ],
 )
 def test_backup_is_due_after_its_interval_or_sooner_after_a_failure(age_s: float, failures: int, due: bool) -> None:
     standing = BackupStatus(tried_at_s=NOW_S - age_s, failures=failures)
-    assert is_due(SCHEDULE, standing, NOW_S) is due
-    assert not is_due(replace(SCHEDULE, backup_interval_min=0), standing, NOW_S)
+    assert is_backup_due(SCHEDULE, standing, NOW_S) is due
+    assert not is_backup_due(replace(SCHEDULE, backup_interval_min=0), standing, NOW_S)
 
 
 def test_failed_and_overdue_backups_are_reported_as_problems() -> None:
@@ -89,5 +94,5 @@ def test_failed_and_overdue_backups_are_reported_as_problems() -> None:
 
 
 def test_entry_from_a_clock_that_was_years_ahead_does_not_let_the_history_grow_without_end() -> None:
-    entries = [entry(1, -3000 * DAY_S), *(entry(revision, DAY_S) for revision in range(2, 6))]
+    entries = [entry(1, -3000 * SECONDS_PER_DAY), *(entry(revision, SECONDS_PER_DAY) for revision in range(2, 6))]
     assert records_to_delete(entries, NOW_S, keep_days=90, keep_number=2) == tuple(entries[:3])

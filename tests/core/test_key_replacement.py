@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, strategies
 
-from quorate.core.housekeeping.key_rotation import key_holders, next_state
+from quorate.core.housekeeping.key_rotation import next_rotation_state, nodes_with_new_keys
 from quorate.model.security.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, next_rotation
 
 UP = (1, 2, 3)
@@ -14,7 +14,7 @@ UP = (1, 2, 3)
 def run(change: KeyRotation, reached: dict[int, KeyStatus], up: tuple[int, ...]) -> list[KeyRotation]:
     """Return every state until the end. Each node takes its step when it is its turn."""
     seen = [change]
-    while (following := next_state(seen[-1], reached, up)) is not None:
+    while (following := next_rotation_state(seen[-1], reached, up)) is not None:
         seen.append(following)
         if following.node_in_turn is not None:
             reached[following.node_in_turn] = KeyStatus(number=following.number, step=following.step)
@@ -30,7 +30,7 @@ def test_nodes_take_each_step_of_a_key_replacement_one_after_the_other() -> None
 
 def test_new_keys_are_not_used_before_every_node_that_is_up_accepts_them() -> None:
     reached = {1: KeyStatus(number=2, step="accept"), 2: KeyStatus(number=2, step="accept")}
-    following = next_state(KeyRotation(number=2, node_in_turn=2), reached, UP)
+    following = next_rotation_state(KeyRotation(number=2, node_in_turn=2), reached, UP)
     assert following == KeyRotation(number=2, node_in_turn=3)
 
 
@@ -39,13 +39,17 @@ def test_key_replacement_does_not_wait_for_a_node_that_is_down() -> None:
 
 
 def test_new_keys_are_given_up_if_the_only_node_that_has_them_is_lost() -> None:
-    assert next_state(KeyRotation(number=2, node_in_turn=1), {}, (2, 3)) == KeyRotation(number=3, node_in_turn=2)
+    assert next_rotation_state(KeyRotation(number=2, node_in_turn=1), {}, (2, 3)) == KeyRotation(
+        number=3, node_in_turn=2
+    )
 
 
 def test_new_keys_are_kept_if_their_maker_is_lost_but_another_node_has_them() -> None:
     reached = {node: KeyStatus(number=2, step="accept") for node in (1, 2)}
-    assert key_holders(KeyRotation(number=2), reached, (2, 3)) == (2,)
-    assert next_state(KeyRotation(number=2, node_in_turn=1), reached, (2, 3)) == KeyRotation(number=2, node_in_turn=3)
+    assert nodes_with_new_keys(KeyRotation(number=2), reached, (2, 3)) == (2,)
+    assert next_rotation_state(KeyRotation(number=2, node_in_turn=1), reached, (2, 3)) == KeyRotation(
+        number=2, node_in_turn=3
+    )
 
 
 def test_new_key_replacement_can_start_before_the_previous_one_has_finished() -> None:
@@ -61,7 +65,7 @@ def test_key_replacement_continues_only_when_all_nodes_that_are_up_took_the_step
     reached: dict[int, KeyStatus] = {}
     change = KeyRotation(number=2)
     for up in days:
-        following = next_state(change, reached, up)
+        following = next_rotation_state(change, reached, up)
         if following is None:
             continue
         if following.step != change.step:

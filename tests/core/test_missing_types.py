@@ -5,7 +5,7 @@ from __future__ import annotations
 from in_memory.small_views import Cluster
 
 from quorate.control.queries.resource_types import type_version_warnings
-from quorate.core.eligibility.missing_types import missing_type
+from quorate.core.eligibility.missing_types import missing_type_reason
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.resource import explain_resource
 from quorate.core.placement.choose import rank_nodes
@@ -61,4 +61,6 @@ def test_node_owns_no_group_of_a_registered_type_until_it_has_a_version() -> Non
     cluster.put(keys.status(2, "types"), TypesStatus(versions={"own": "of its own file"}))
     found = rank_nodes(cluster.view, cluster.view.groups["g"].record, "place").against
     assert [(reason.node, reason.code) for reason in found] == [(3, "type_awaited")]
-    assert missing_type(cluster.view, 3, ["own"]) is None, "a new database must still wait for the data of this node"
+    assert missing_type_reason(cluster.view, 3, ["own"]) is None, (
+        "a new database must still wait for the data of this node"
+    )

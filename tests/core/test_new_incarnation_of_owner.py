@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from quorate.core.group_run import BringOnline, GroupRun
+from quorate.core.group_run import BringOnline, GroupController
 from quorate.model.resources.workload import Assignment, GroupIntent, ResourceSpec
 
 
 def test_resource_of_a_previous_incarnation_is_not_reported_as_online() -> None:
-    run, members = GroupRun("g"), {"r": ResourceSpec(id="r", name="r", type="t", group="g")}
+    run, members = GroupController("g"), {"r": ResourceSpec(id="r", name="r", type="t", group="g")}
 
     def step(incarnation: str, number: int) -> tuple[str, bool]:
         now = Assignment(group="g", owner=1, incarnation=incarnation, number=number, cause="copy_begun")

@@ -10,11 +10,11 @@ from in_memory.task_context import REPORT
 
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import with_lease_times
-from quorate.core.authority.timings import DEFAULT, WIDE, Timings
-from quorate.core.incidents.lapses import REPORT_DELAY_S, LapseTracker, interrupted_s
-from quorate.core.timings.member_timings import is_profile_settled, must_restart
-from quorate.core.timings.suspend_limits import suspend_obstacle, update_suspended
-from quorate.core.timings.timing_advice import lease_advice, takeover_bound_s
+from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timings
+from quorate.core.incidents.lapses import RESUMPTION_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
+from quorate.core.timings.member_timings import is_profile_applied, must_restart_member
+from quorate.core.timings.suspend_limits import suspend_obstacle, update_node_liveness
+from quorate.core.timings.timing_advice import short_lease_warnings, takeover_bound_s
 from quorate.model import keys
 from quorate.model.cluster.lapses import PAUSES_KEPT_S, LapsesStatus
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
@@ -38,21 +38,21 @@ def changing(previous: ProfileName, new: ProfileName, lease: Timings, *elections
 @pytest.mark.parametrize(
     ("lease", "elections_ms", "restarting"),
     [
-        pytest.param(DEFAULT, (270, 270, 270), [], id="the lease must grow first"),
-        pytest.param(WIDE, (270, 270, 270), [1], id="one at a time"),
-        pytest.param(WIDE, (0, 270, 270), [], id="the first one is starting"),
-        pytest.param(WIDE, (1000, 270, 270), [2], id="the next one"),
-        pytest.param(WIDE, (270, 270), [], id="no majority without it"),
+        pytest.param(DEFAULT_TIMINGS, (270, 270, 270), [], id="the lease must grow first"),
+        pytest.param(WIDE_TIMINGS, (270, 270, 270), [1], id="one at a time"),
+        pytest.param(WIDE_TIMINGS, (0, 270, 270), [], id="the first one is starting"),
+        pytest.param(WIDE_TIMINGS, (1000, 270, 270), [2], id="the next one"),
+        pytest.param(WIDE_TIMINGS, (270, 270), [], id="no majority without it"),
     ],
 )
 def test_members_restart_one_by_one(lease: Timings, elections_ms: tuple[int, ...], restarting: list[int]) -> None:
     view = changing("default", "wide", lease, *elections_ms).view
-    assert [node for node in view.nodes if must_restart(view, node)] == restarting
+    assert [node for node in view.nodes if must_restart_member(view, node)] == restarting
 
 
 def test_lease_shrinks_only_after_all_members_have_the_quicker_timings() -> None:
-    assert not is_profile_settled(changing("wide", "default", WIDE, 270, 270, 1000).view)
-    assert is_profile_settled(changing("wide", "default", WIDE, 270, 270, 270).view)
+    assert not is_profile_applied(changing("wide", "default", WIDE_TIMINGS, 270, 270, 1000).view)
+    assert is_profile_applied(changing("wide", "default", WIDE_TIMINGS, 270, 270, 270).view)
 
 
 @pytest.mark.parametrize(
@@ -64,14 +64,14 @@ def test_lease_shrinks_only_after_all_members_have_the_quicker_timings() -> None
     ],
 )
 def test_takeover_bound_of_two_nodes_includes_the_start_of_a_member(spec: QuorumSpec, bound_s: float) -> None:
-    cluster = changing("default", "default", DEFAULT, 270, 270)
+    cluster = changing("default", "default", DEFAULT_TIMINGS, 270, 270)
     cluster.put(keys.SPEC_QUORUM, spec)
-    assert takeover_bound_s(cluster.view, DEFAULT) == pytest.approx(bound_s, abs=0.01)
+    assert takeover_bound_s(cluster.view, DEFAULT_TIMINGS) == pytest.approx(bound_s, abs=0.01)
 
 
 def with_groups() -> Cluster:
     """Return a cluster whose node 2 owns one group that can be suspended, and one that cannot."""
-    cluster = changing("default", "default", DEFAULT, 270, 270, 270)
+    cluster = changing("default", "default", DEFAULT_TIMINGS, 270, 270, 270)
     for group in ("calm", "strict"):
         cluster.group(group)
         cluster.resource(f"{group}-program", group, can_be_suspended=group == "calm")
@@ -81,12 +81,14 @@ def with_groups() -> Cluster:
 
 def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> None:
     view = with_groups().view
-    update_suspended(view, 1, replace(REPORT, heard=(Heard(Peer(2, "2.a"), 1, True, False, False, suspended=True),)))
+    update_node_liveness(
+        view, 1, replace(REPORT, heard=(Heard(Peer(2, "2.a"), 1, True, False, False, suspended=True),))
+    )
     assert (set(view.suspended_nodes), set(view.suspended_groups)) == ({2}, {"calm"})
     assert suspend_obstacle(view, "strict") == "the type of resource strict-program does not allow it"
 
 
-def written(cluster: Cluster, lapses: LapseTracker, now: float) -> LapsesStatus:
+def written(cluster: Cluster, lapses: LeaseExpiryTracker, now: float) -> LapsesStatus:
     status = lapses.status(now, WALL_S + now)
     assert status is not None
     cluster.put(keys.status(2, "lapses"), status)
@@ -100,7 +102,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
 ) -> None:
     """If packets still arrive, the clients were served until the lease ended."""
     cluster = with_groups()
-    lapses = LapseTracker(2, cluster.view, iter(packets).__next__)
+    lapses = LeaseExpiryTracker(2, cluster.view, iter(packets).__next__)
     other = Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
     lapses.handle_report(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
     lapsed = replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,))
@@ -111,11 +113,11 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     cluster.group("new")  # it arrives after the resumption, so it was neither frozen nor killed
     cluster.resource("new-program", "new")
     cluster.assigned(2, "new")
-    resumption = written(cluster, lapses, 11.6 + REPORT_DELAY_S).resumption
+    resumption = written(cluster, lapses, 11.6 + RESUMPTION_REPORT_DELAY_S).resumption
     assert resumption is not None
     assert (resumption.frozen, resumption.killed, resumption.suspended_ms) == (("calm",), ("strict",), 2600)
-    assert interrupted_s(resumption) == outage_s
-    (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
+    assert suspension_downtime_s(resumption) == outage_s
+    (advice,) = short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20)
     assert advice.what == "node n2 heard no other node for 4.0 s (once in 30 days); a lease of 6 s would outlast that"
 
 
@@ -123,25 +125,28 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
 def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float, advised: str) -> None:
     """A machine that stood still has heard nobody either, but the networks were not silent."""
     cluster = with_groups()
-    lapses, other = LapseTracker(2, cluster.view, int), Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    lapses, other = (
+        LeaseExpiryTracker(2, cluster.view, int),
+        Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6),
+    )
     lapses.handle_report(replace(REPORT, now=7.0, incarnation="2.a"), WALL_S)
     lapsed = replace(REPORT, incarnation="2.a", lapsed_at=9.0, stalled_at=stalled_at, stalled_s=2.0, heard=(other,))
     lapses.handle_report(replace(lapsed, now=9.0, lease_until=9.0), WALL_S + 9.0)
     lapses.handle_report(replace(lapsed, now=9.2, lease_until=0.0, incarnation="2.b"), WALL_S + 9.2)
     back = replace(lapsed, now=11.6, incarnation="2.b", lease_until=13.0, heard=(other._replace(silent=False),))
     lapses.handle_report(back, WALL_S + 11.6)
-    written(cluster, lapses, 11.6 + REPORT_DELAY_S)
-    (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
+    written(cluster, lapses, 11.6 + RESUMPTION_REPORT_DELAY_S)
+    (advice,) = short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20)
     assert advised in advice.what
 
 
 def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() -> None:
     cluster = with_groups()
-    lapses = LapseTracker(2, cluster.view, int)
+    lapses = LeaseExpiryTracker(2, cluster.view, int)
     for at, stalled_s in enumerate((0.0, 2.4, 0.5, 2.0)):
         lapses.handle_report(replace(REPORT, stalled_at=float(at), stalled_s=stalled_s), WALL_S + at)
     written(cluster, lapses, 5.0)
-    (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
+    (advice,) = short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20)
     assert advice.what.startswith("node n2 stalled for 2.4 s (the longest of 2 times in 30 days); a lease of 4 s")
-    assert lease_advice(cluster.view, WIDE, WALL_S + 20) == []
-    assert lease_advice(cluster.view, DEFAULT, WALL_S + 20 + PAUSES_KEPT_S) == []
+    assert short_lease_warnings(cluster.view, WIDE_TIMINGS, WALL_S + 20) == []
+    assert short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20 + PAUSES_KEPT_S) == []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.fencing.required_proof import required_level
+from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.choose import rank_nodes
 from quorate.model import keys
@@ -71,8 +71,8 @@ def test_node_without_the_unit_cannot_own_the_group(cluster: Cluster) -> None:
 
 
 def test_group_requires_a_watchdog_if_any_node_reports_that_its_unit_needs_its_stop(cluster: Cluster) -> None:
-    assert required_level(cluster.view, "g") == "lease"
+    assert required_proof_level(cluster.view, "g") == "lease"
     cluster.put(
         keys.status(3, "units"), UnitsStatus(node=3, incarnation="lost", needs_stop={"nginx.service": "uses docker"})
     )
-    assert required_level(cluster.view, "g") == "watchdog"
+    assert required_proof_level(cluster.view, "g") == "watchdog"

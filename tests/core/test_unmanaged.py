@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.queries.blocked import unmanaged_server_problems
-from quorate.core.group_run.unmanaged import LeaseState, unmanaged_obstacle, vm_action
+from quorate.core.group_run.unmanaged import LeaseValidity, unmanaged_obstacle, vm_action
 from quorate.model import keys
 from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
@@ -70,7 +70,7 @@ def test_machine_is_stopped_only_if_it_can_be_a_second_one(node: int, state: str
     cluster = cluster_with("virtual_machine")
     cluster.status(states=state)
     given = {name: name not in lacks for name in ("may_stop", "is_guarded")}
-    lease: LeaseState = "missing" if "has_lease" in lacks else "awaited" if "first_lease" in lacks else "valid"
+    lease: LeaseValidity = "missing" if "has_lease" in lacks else "awaited" if "first_lease" in lacks else "valid"
     assert vm_action(cluster.view, "r", node, lease=lease, **given) == action
 
 

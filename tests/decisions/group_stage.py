@@ -19,7 +19,7 @@ from quorate.control.groups import resource as resources
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
-from quorate.core.failover.decide import decide
+from quorate.core.failover.decide import decide_group
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -433,7 +433,7 @@ class GroupStage(Stage):
         spec = view.groups[group].record
         placement_state = PlacementState(view, self.cluster.wall_s())
         decision_time = NodeUptimes().decision_time(view, self.cluster.wall_s())
-        waits = [format_reason(view, reason) for reason in decide(placement_state, spec, decision_time).waits]
+        waits = [format_reason(view, reason) for reason in decide_group(placement_state, spec, decision_time).waits]
         order = StartOrder(view, self.cluster.wall_s()).wait_of(spec)
         if order is not None and "offline" in words and view.intent(group).persistent_state:
             waits.append(format_reason(view, order.reason))

@@ -20,7 +20,7 @@ from quorate.control.queries.explain import explain_group_view, explain_node_vie
 from quorate.control.queries.incidents import list_incidents, show_incident
 from quorate.control.queries.stale_data import store_outage_problem
 from quorate.control.queries.status import cluster_status
-from quorate.core.alerts.cluster_alerts import AlertTracker, due_messages, with_result
+from quorate.core.alerts.cluster_alerts import AlertTracker, due_notifications, with_delivery_result
 from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.core.membership.node_deletion import node_deletion_writes
 from quorate.core.replication.replica import ReplicaState
@@ -143,11 +143,11 @@ class ReaderStage(GroupStage):
         problems = cluster_status(self).problems
         for alert in self._alerts.update(self.view, problems, wall_s, lambda: str(next(self._ids))):
             self.cluster.put(keys.ALERT + alert.id, alert)
-        for alert, receiver, phase in list(due_messages(self.view, wall_s)):
+        for alert, receiver, phase in list(due_notifications(self.view, wall_s)):
             self._messages.append(build_message("alpha", alert, phase).text)
             if phase == "began":
                 self._read("alert", self._messages[-1:])
-            self.cluster.put(keys.ALERT + alert.id, with_result(alert, receiver.name, phase, wall_s, ""))
+            self.cluster.put(keys.ALERT + alert.id, with_delivery_result(alert, receiver.name, phase, wall_s, ""))
 
     # ---------------------------------------------------------------- what happens
 

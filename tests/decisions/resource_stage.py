@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from decisions.replay import Stage, Verb
 from decisions.written_fields import seconds, written_fields
-from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, TakeOffline, UpdateSpec
+from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupController, TakeOffline, UpdateSpec
 from quorate.core.view.reasons import reason_sentence
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE
@@ -34,7 +34,7 @@ class ResourceStage(Stage):
     """Times are shown since the last `when`."""
 
     def __init__(self) -> None:
-        self.run = GroupRun("g")
+        self.run = GroupController("g")
         self.members: dict[str, ResourceSpec] = {}
         self.intent = GroupIntent()
         self.assignment = Assignment(group="g", owner=1, incarnation="1.a", number=1)
@@ -151,13 +151,13 @@ class ResourceStage(Stage):
         self.assignment = Assignment(group="g", owner=2, incarnation="2.a", number=9, cause="node_lost")
         for name, known in self.status.resources.items() if self.status is not None else ():
             self.proven_anywhere[name] = frozenset({*known.proven_digests, *known.proven_checks})
-        self.run, self.status, self._shown = GroupRun("g"), None, {}
+        self.run, self.status, self._shown = GroupController("g"), None, {}
         return self.settle()
 
     def service_restarts(self) -> Iterable[str]:
         """The hosts continue. The new service reads its last fact and the inventory."""
         assert self.status is not None
-        previous, self.run = self.run, GroupRun("g")
+        previous, self.run = self.run, GroupController("g")
         self.run.restore(self.status, self.now, self._wall())
         for name, known in previous.resources.items():
             self.run.record_state(name, known.state, known.detail, known.flags)

@@ -11,7 +11,7 @@ from own_user import OWN_USER
 from real_nodes.made_labs import on_loopback, quorate, shown
 from real_nodes.under_watch import until
 
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.paths import ROOT_VARIABLE
@@ -75,4 +75,4 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     assert "(set)" in page
     history = shown(lab, "fence", "list", "pdu")["history"]
     assert [call["succeeded"] for call in history] == [True]
-    assert history[0]["duration_ms"] < WIDE.declaration_wait_s * 1000
+    assert history[0]["duration_ms"] < WIDE_TIMINGS.declaration_wait_s * 1000

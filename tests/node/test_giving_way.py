@@ -9,14 +9,14 @@ from in_memory.task_context import REPORT, GivenContext
 from loop_clock import pass_time
 
 from quorate.core.authority.messages import Peer
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 
 SILENCE = replace(REPORT, silent=(Peer(3, "3.a"),))
 
 
 def at_risk() -> GivenContext:
     context = GivenContext()
-    context.report, context.timings = SILENCE, WIDE
+    context.report, context.timings = SILENCE, WIDE_TIMINGS
     return context
 
 
@@ -29,7 +29,7 @@ async def test_lasting_silence_delays_work_only_once_and_the_next_one_delays_it_
     context = at_risk()
     first = asyncio.create_task(context.defer_to_leases())
     assert not await has_ended(first)
-    await pass_time(2 * WIDE.takeover_bound_s)
+    await pass_time(2 * WIDE_TIMINGS.takeover_bound_s)
     assert first.done()
     assert await has_ended(asyncio.create_task(context.defer_to_leases()))
 

@@ -12,8 +12,14 @@ import pytest
 from fakes.store_memory import Fault, MemoryStore
 
 from quorate.core.authority import purposes
-from quorate.core.authority.step_context import CommitRequest, NotExecuted, ReadRequest, Responded, Unknown
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.step_context import (
+    CommitRequest,
+    NotExecutedOutcome,
+    ReadRequest,
+    ResponseOutcome,
+    UnknownOutcome,
+)
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model.records import (
     Absent,
     CommitResult,
@@ -37,8 +43,8 @@ from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
 
 READ = ReadRequest(purposes.RenewLease(), ("member/1",))
-HASTY = replace(FAST, store_election_s=0.001)
-COMMIT = CommitRequest(purposes.Suspect(2), (Absent("a"),), (Put("a", b"1"),))
+HASTY = replace(FAST_TIMINGS, store_election_s=0.001)
+COMMIT = CommitRequest(purposes.SuspectNode(2), (Absent("a"),), (Put("a", b"1"),))
 
 
 @pytest.fixture
@@ -132,11 +138,11 @@ async def test_watch_reports_only_changes_of_its_cluster_and_ends_when_closed(
 async def test_answered_request_returns_its_result_and_a_time_of_sending(store: PrefixedStore) -> None:
     before = boot_time_s()
     outcome = await execute_request(store, READ, HASTY)
-    assert isinstance(outcome, Responded)
+    assert isinstance(outcome, ResponseOutcome)
     assert before <= outcome.sent_at <= boot_time_s()
     assert isinstance(outcome.result, StoreSnapshot)
     outcome = await execute_request(store, COMMIT, HASTY)
-    assert isinstance(outcome, Responded)
+    assert isinstance(outcome, ResponseOutcome)
     assert isinstance(outcome.result, CommitResult)
     assert outcome.result.succeeded
 
@@ -144,12 +150,12 @@ async def test_answered_request_returns_its_result_and_a_time_of_sending(store: 
 @pytest.mark.parametrize(
     ("fault", "expected"),
     [
-        (Fault.UNAVAILABLE, NotExecuted()),
-        (Fault.LOST_ANSWER, Unknown()),
-        (Fault.LATE_EXECUTION, Unknown()),
-        (Fault.NEVER_EXECUTED, Unknown()),
-        (Fault.LATE_ANSWER, Unknown()),
-        (Fault.ALARM_AFTER_EXECUTION, Unknown()),
+        (Fault.UNAVAILABLE, NotExecutedOutcome()),
+        (Fault.LOST_ANSWER, UnknownOutcome()),
+        (Fault.LATE_EXECUTION, UnknownOutcome()),
+        (Fault.NEVER_EXECUTED, UnknownOutcome()),
+        (Fault.LATE_ANSWER, UnknownOutcome()),
+        (Fault.ALARM_AFTER_EXECUTION, UnknownOutcome()),
     ],
 )
 async def test_commit_that_may_have_been_executed_has_an_unknown_outcome(
@@ -164,7 +170,7 @@ async def test_commit_that_may_have_been_executed_has_an_unknown_outcome(
 async def test_failed_read_is_reported_as_not_executed(memory: MemoryStore, fault: Fault) -> None:
     client = memory.client()
     client.inject(fault)
-    assert await execute_request(PrefixedStore(client, "p/"), READ, HASTY) == NotExecuted()
+    assert await execute_request(PrefixedStore(client, "p/"), READ, HASTY) == NotExecutedOutcome()
 
 
 class Raising:
@@ -188,16 +194,16 @@ class Raising:
 @pytest.mark.parametrize(
     ("problem", "commit"),
     [
-        (StoreUnavailable("no"), NotExecuted()),
-        (OutcomeUnknown("who knows"), Unknown()),
-        (StoreRefused("too large"), NotExecuted()),
-        (StoreAlarm("NOSPACE"), Unknown()),
-        (StoreAlarm("CORRUPT"), Unknown()),
+        (StoreUnavailable("no"), NotExecutedOutcome()),
+        (OutcomeUnknown("who knows"), UnknownOutcome()),
+        (StoreRefused("too large"), NotExecutedOutcome()),
+        (StoreAlarm("NOSPACE"), UnknownOutcome()),
+        (StoreAlarm("CORRUPT"), UnknownOutcome()),
     ],
 )
 async def test_every_error_of_the_database_becomes_a_defined_outcome(problem: StoreError, commit: object) -> None:
     assert await execute_request(Raising(problem), COMMIT, HASTY) == commit
-    assert await execute_request(Raising(problem), READ, HASTY) == NotExecuted()
+    assert await execute_request(Raising(problem), READ, HASTY) == NotExecutedOutcome()
 
 
 @pytest.mark.parametrize("request_", [READ, COMMIT])
@@ -240,7 +246,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
             return await store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
 
     outcome = await execute_request(Slow(MemoryStore().client(), "/q/"), READ, HASTY)
-    assert isinstance(outcome, Responded)
+    assert isinstance(outcome, ResponseOutcome)
     assert outcome.sent_at <= asked[0], "the lease counts from when the answered question was sent"
 
 
@@ -248,7 +254,10 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
     ("request_", "answered"),
     [
         (COMMIT, True),
-        (CommitRequest(purposes.Join(), (Absent("b"),), (Put("a", b"1"),)), False),  # a second execution would do harm
+        (
+            CommitRequest(purposes.RequestJoin(), (Absent("b"),), (Put("a", b"1"),)),
+            False,
+        ),  # a second execution would do harm
     ],
 )
 @pytest.mark.usefixtures("in_virtual_time")
@@ -271,5 +280,5 @@ async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(
             return await super().commit(guards, writes, timeout_s=timeout_s)
 
     outcome = await execute_request(Losing(MemoryStore().client(), "/q/"), request_, HASTY)
-    assert isinstance(outcome, Responded) == answered
+    assert isinstance(outcome, ResponseOutcome) == answered
     assert sent == 1 + answered

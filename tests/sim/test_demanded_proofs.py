@@ -12,12 +12,12 @@ from simulator.options import Options
 from simulator.scenarios import proof_scripts
 from simulator.scenarios.scenarios import BASE, Scenario
 
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model.base import replace
 
 
 def suspended(seed: int) -> Scenario:
-    options: Options = replace(BASE, seed=seed, timings=FAST, nodes=3 + seed % 3, required_proof="fenced")
+    options: Options = replace(BASE, seed=seed, timings=FAST_TIMINGS, nodes=3 + seed % 3, required_proof="fenced")
     # The run is judged when recovery is due; nothing fails after that.
     options = replace(options, end_s=options.quiet_after_s + options.recovery_timeout_s + 1.0)
     return Scenario(f"suspended {seed}", options, proof_scripts.suspended)

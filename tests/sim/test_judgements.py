@@ -9,7 +9,7 @@ from simulator.options import Fault, FaultKind, Options
 from simulator.run import judge
 from simulator.world import World
 
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put
@@ -17,7 +17,7 @@ from quorate.model.resources.workload import GroupIntent
 
 pytestmark = pytest.mark.slow
 
-CALM = Options(seed=5, nodes=5, groups=2, timings=FAST, end_s=30.0, quiet_after_s=30.0, nothing_ends=True)
+CALM = Options(seed=5, nodes=5, groups=2, timings=FAST_TIMINGS, end_s=30.0, quiet_after_s=30.0, nothing_ends=True)
 
 
 def settled(options: Options = CALM) -> World:
@@ -87,8 +87,8 @@ def test_cluster_that_does_not_recover_in_time_is_judged_a_failure() -> None:
     [
         ("power_off", (2,), 0.0, {2}),
         ("power_off", (1, 2, 3), 0.0, {1, 2, 3, 4, 5}),
-        ("freeze_node", (2,), FAST.suspicion_s - 0.01, set()),
-        ("freeze_node", (2,), FAST.lease_s, {2}),
+        ("freeze_node", (2,), FAST_TIMINGS.suspicion_s - 0.01, set()),
+        ("freeze_node", (2,), FAST_TIMINGS.lease_s, {2}),
         ("kill_service", (2,), 0.0, set()),
         ("hang_service", (1, 2, 3, 4), 4.0, set()),
         ("hang_service", (1, 2, 3, 4, 5), 4.0, {1, 2, 3, 4, 5}),

@@ -8,8 +8,8 @@ from simulator.random_cluster import draw_with_few_voters
 from simulator.run import run
 from simulator.world import World
 
-from quorate.core.authority.timings import DEFAULT
-from quorate.core.network.paths import MTU_PROBE_EVERY
+from quorate.core.authority.timings import DEFAULT_TIMINGS
+from quorate.core.network.paths import HEARTBEATS_PER_MTU_PROBE
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
@@ -37,8 +37,8 @@ def takeover_s(world: World, lost: int) -> float:
 @pytest.mark.parametrize("nodes", [6, 12])
 def test_average_node_sends_heartbeats_as_if_it_had_less_than_four_peers(nodes: int) -> None:
     world, intervals = settled(nodes, 3)[0], 24
-    world.run(until=world.now + intervals * DEFAULT.heartbeat_s)
-    for_one_peer = intervals * len(world.options.networks) * (1 + 1 / MTU_PROBE_EVERY)
+    world.run(until=world.now + intervals * DEFAULT_TIMINGS.heartbeat_s)
+    for_one_peer = intervals * len(world.options.networks) * (1 + 1 / HEARTBEATS_PER_MTU_PROBE)
     assert 2 < world.counts[0, "heartbeat"] / nodes / for_one_peer < 4
 
 
@@ -60,7 +60,7 @@ def test_loss_of_a_node_keeps_only_the_coordinator_busy() -> None:
     world, coordinator = settled(8, 3)
     lost = max(world.nodes.keys() - {coordinator})
     world.nodes[lost].power_off()
-    world.run(until=world.now + DEFAULT.takeover_bound_s / 2)
+    world.run(until=world.now + DEFAULT_TIMINGS.takeover_bound_s / 2)
 
     busy = {n for n, node in world.nodes.items() if n != lost and (loop := node.service.loop) and loop.needs_step(0.0)}
 
@@ -74,7 +74,7 @@ def test_next_node_takes_over_if_the_first_candidates_do_not_reach_the_database(
         world.media.keep_out(node, 1e6)
     world.nodes[coordinator].power_off()
 
-    world.run(until=world.now + DEFAULT.takeover_bound_s + (unable - 1) * DEFAULT.suspicion_s + 0.15)
+    world.run(until=world.now + DEFAULT_TIMINGS.takeover_bound_s + (unable - 1) * DEFAULT_TIMINGS.suspicion_s + 0.15)
 
     assert world.checker.acting.keys() - {coordinator}
 

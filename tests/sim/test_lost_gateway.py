@@ -50,7 +50,7 @@ def test_no_group_moves_if_all_nodes_lose_and_find_the_gateway(seed: int) -> Non
 
 
 def test_groups_move_for_nothing_without_a_new_try_on_the_target(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(failed_check, "is_confirmed", lambda *_: True)
+    monkeypatch.setattr(failed_check, "has_passed_since_failure", lambda *_: True)
     assert any(map(moves_after_common_loss, range(5)))
 
 

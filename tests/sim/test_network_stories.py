@@ -16,7 +16,7 @@ from simulator.scenarios import network_scripts as scripts
 from simulator.scenarios.scripts import coordinator
 from simulator.world import World
 
-from quorate.core.authority.timings import DEFAULT, FAST, Timings
+from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS, Timings
 from quorate.model.base import replace
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
@@ -27,7 +27,7 @@ WATCHED_HEARTBEATS = 100
 Script = Callable[[World], None]
 
 
-def calm(nodes: int, seed: int, timings: Timings = DEFAULT) -> World:
+def calm(nodes: int, seed: int, timings: Timings = DEFAULT_TIMINGS) -> World:
     """Return a healthy cluster just before its networks fail. The failure lasts until `quiet_after_s`."""
     options = Options(
         seed=seed,
@@ -92,7 +92,8 @@ def of(world: World, who: str) -> int:
 @pytest.mark.timeout(120)
 @pytest.mark.conformance("MB-10")
 @pytest.mark.parametrize(
-    "timings", [pytest.param(DEFAULT, id="default"), pytest.param(FAST, id="fast", marks=pytest.mark.soak)]
+    "timings",
+    [pytest.param(DEFAULT_TIMINGS, id="default"), pytest.param(FAST_TIMINGS, id="fast", marks=pytest.mark.soak)],
 )
 @pytest.mark.parametrize("who", ["coordinator", "member"])
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from simulator.world import World
 from quorate.control.nodes.rebuild_member import stale_member_data_error
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.timings import DEFAULT, WIDE, Timings
+from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem
 
@@ -51,7 +51,7 @@ class Look:
         return {problem.code: problem.remedy for problem in cluster_status(self).problems}
 
 
-def three_nodes(timings: Timings = DEFAULT) -> Look:
+def three_nodes(timings: Timings = DEFAULT_TIMINGS) -> Look:
     """Return the first of three nodes, which are about to start."""
     return Look(World(Options(seed=1, nodes=3, timings=timings, expulsion_limit=1, quiet_after_s=30.0, end_s=60.0)))
 
@@ -76,7 +76,7 @@ def test_majority_returns_when_the_voters_that_the_status_names_are_started() ->
 
 def test_nodes_that_have_just_started_choose_a_coordinator_by_themselves() -> None:
     """The status once advised to start all nodes, although they ran."""
-    look = three_nodes(WIDE)
+    look = three_nodes(WIDE_TIMINGS)
     while len(look.view.authority.joins) < 3:
         look.world.run(look.world.now + 0.005)
     assert look.remedies()["no_coordinator"].startswith("wait up to 30 s: the nodes choose a coordinator")

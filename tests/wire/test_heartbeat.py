@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
-from quorate.core.authority.timings import DEFAULT
+from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.network.sessions import Envelope
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.loop import Send, SentinelLoop
@@ -88,7 +88,7 @@ def test_datagram_with_one_wrong_value_is_refused_or_does_no_harm(position: int,
         frame = decode_frame(VERSION + _mac(data, KEY) + data, KEY)
     except BadDatagram:
         return
-    loop = SentinelLoop(2, DEFAULT, session=2, boot_id="b", ended="", now=100.0)
+    loop = SentinelLoop(2, DEFAULT_TIMINGS, session=2, boot_id="b", ended="", now=100.0)
     loop.set_peers({1: ("a",)}, 100.0)
     loop.receive("a", frame, 100.0)
     for output in loop.take_outputs():

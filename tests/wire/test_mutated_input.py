@@ -35,7 +35,7 @@ from quorate.control.backup.restore_checks import validate_backup_objects
 from quorate.control.backup.restore_selection import read_contents
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Peer, SuspendLimits
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.network.sessions import Envelope
 from quorate.core.quorum.member_health import find_failure_cause, parse_fsync_metrics
 from quorate.model import keys
@@ -190,7 +190,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         channel.decode,
         (
             channel.encode(channel.MemberProgress(MemberLog("a", 1), in_use=True, led=True)),
-            channel.encode(channel.Pace(FAST, {2: (50.0, 150.0)})),
+            channel.encode(channel.Pace(FAST_TIMINGS, {2: (50.0, 150.0)})),
             channel.encode(SuspendLimits((GroupLimit("g", 60.0, ("r",)),))),
         ),
         (channel.BadLine,),

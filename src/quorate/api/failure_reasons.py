@@ -12,11 +12,11 @@ from quorate.control.execution.group_state import is_in_desired_state
 from quorate.control.execution.lookup import parse_uint
 from quorate.control.groups.replicas import replica_request_node, replica_request_problem
 from quorate.control.queries.explain import decision_time_now
-from quorate.core.drills import drill_sentence
+from quorate.core.drills import describe_drill_outcome
 from quorate.core.explain.group import explain_group
-from quorate.core.explain.remedies import steps_before_vote_removal, steps_to_accept_group
+from quorate.core.explain.remedies import steps_before_vote_removal, steps_to_make_nodes_eligible
 from quorate.core.failover.replica_reports import replicated_resource
-from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstacle
+from quorate.core.membership.eviction_steps import unmovable_groups, vote_removal_obstacle
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
@@ -37,7 +37,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     """Return the reasons why a change did not take effect. `began_s` is the time of the request."""
     view = context.view
     if (drill := view.drills.get(done.id)) is not None:
-        return (error("drill_not_done", where=done.name, result=drill_sentence(drill.record)),)
+        return (error("drill_not_done", where=done.name, result=describe_drill_outcome(drill.record)),)
     if changed := [one for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]:  # by a configuration file
         groups = (ChangeResult(id=one.key.removeprefix(keys.INTENT_GROUP), name=one.name) for one in changed)
         failed = (one for one in groups if wait.until_desired_state(view, one.id)(view) == "failed")
@@ -114,7 +114,7 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
     found = [_unmovable_group_problem(view, group, node) for group in unmovable_groups(view, node)]
     for instance in filter(is_clone_instance, wait.groups_owned_by(view, node)):
         found += failure_reasons(context, ChangeResult(id=instance, name=view.group_name(instance)), 0.0)
-    if intent.eviction and (obstacle := vote_obstacle(view, node)):
+    if intent.eviction and (obstacle := vote_removal_obstacle(view, node)):
         steps = steps_before_vote_removal(view, context.wall_time_s(), node)
         found.insert(0, error("node_keeps_vote", where=done.name, node=done.name, reason=obstacle, steps=steps))
     return tuple(found)
@@ -147,7 +147,7 @@ def _unmovable_group_problem(view: ClusterView, group: str, node: int) -> Proble
     spec, placement_state = view.groups[group].record, PlacementState(view)
     found = [reason for reason in rank_nodes(placement_state, spec, "move").against if reason.node != node]
     against = "; ".join(format_reason(view, reason) for reason in found)
-    steps = "; or ".join(steps_to_accept_group(placement_state, spec, found)) or _explain_command(spec.name)
+    steps = "; or ".join(steps_to_make_nodes_eligible(placement_state, spec, found)) or _explain_command(spec.name)
     return error(
         "group_cannot_leave",
         where=spec.name,

@@ -13,7 +13,7 @@ from urllib.parse import quote, unquote
 from quorate.certificates import parse_certificate
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
-from quorate.core.network.paths import PathState, best_networks_first
+from quorate.core.network.paths import PathState, rank_networks
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessedNode
@@ -86,7 +86,7 @@ class Forwarder:
         tls = _tls_for(node.public_key, self._certificate)
         tried = list[str]()
         async with contextlib.aclosing(HttpClient(tls)) as http:
-            networks = best_networks_first(node.node, node.addresses, self._paths())
+            networks = rank_networks(node.node, node.addresses, self._paths())
             for address in dict.fromkeys(node.addresses[network] for network in networks):
                 host = f"[{address}]" if ":" in address else address
                 request = HttpRequest(

@@ -31,9 +31,9 @@ from quorate.model.text.formatting import pluralize, seconds
 
 DRILL_TIMEOUT_S: Final = 240.0
 """A drill has failed if the cluster has not recovered after this many seconds."""
-CRASH_TIMEOUT_S: Final = 30.0
+CRASH_DRILL_TIMEOUT_S: Final = 30.0
 """Seconds that a crash drill waits for the resource to fail after its processes were killed."""
-DAY_S: Final = 86_400.0
+SECONDS_PER_DAY: Final = 86_400.0
 
 
 def active_drill(view: ClusterView) -> Drill | None:
@@ -46,7 +46,7 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
     other = active_drill(view)
     found = [] if other is None or other.id == drill.id else [error("drill_under_way", where="drill", id=other.id)]
     for node in sorted(view.nodes):
-        if (why := _not_ready(view, node, decision_time.wall_s)) is not None:
+        if (why := _not_ready_reason(view, node, decision_time.wall_s)) is not None:
             found.append(error("drill_node_not_ready", where=f"node.{node_name(view, node)}", why=why))
     idle = interrupted_groups(view, decision_time.wall_s)
     if idle:
@@ -61,7 +61,7 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
     elif left:
         found.append(error("drill_leaves_groups", where="drill", node=name, groups=", ".join(sorted({*left}))))
     if drill.kind == "drain" and not found:
-        found += _staying_groups(view, drill, decision_time)
+        found += _undrainable_group_problems(view, drill, decision_time)
     if drill.kind == "crash" and (known := view.resources.get(drill.resource)) is not None:
         spec, assigned = known.record, view.assignments.get(known.record.group)
         status = view.group_status(assigned.record) if assigned is not None else None
@@ -76,7 +76,7 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
     return found
 
 
-def _staying_groups(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
+def _undrainable_group_problems(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
     intent = drain_intent(view.node_intent(drill.node), drill, decision_time.wall_s)
     changed = view.copy_with_writes([(f"{keys.INTENT_NODE}{drill.node}", encode(intent))])
     return [
@@ -91,7 +91,7 @@ def _staying_groups(view: ClusterView, drill: Drill, decision_time: DecisionTime
     ]
 
 
-def _not_ready(view: ClusterView, node: int, wall_s: float, drilled: int = 0) -> str | None:
+def _not_ready_reason(view: ClusterView, node: int, wall_s: float, drilled: int = 0) -> str | None:
     """Ignores suspicions raised by the node `drilled`, which may receive no heartbeats during the drill."""
     obstacle = node_obstacle(view, node, wall_s)
     if obstacle is not None:
@@ -141,12 +141,12 @@ def drill_outcome(
     if drill.stop:
         return DrillOutcome("interrupted", "somebody stopped it")
     for node in sorted(view.nodes.keys() - {drill.node}):
-        if (why := _not_ready(view, node, wall_s, drill.node)) is not None:
+        if (why := _not_ready_reason(view, node, wall_s, drill.node)) is not None:
             return DrillOutcome("interrupted", f"the cluster was not safe any more: {why}")
-    idle, has_happened = interrupted_groups(view, wall_s), _has_happened(view, drill, ended)
+    idle, has_happened = interrupted_groups(view, wall_s), _has_taken_effect(view, drill, ended)
     if has_happened and not idle:
         return DrillOutcome("succeeded")
-    if drill.kind == "crash" and not idle and wall_s - drill.began_s >= CRASH_TIMEOUT_S:
+    if drill.kind == "crash" and not idle and wall_s - drill.began_s >= CRASH_DRILL_TIMEOUT_S:
         return DrillOutcome("failed", "the resource has not failed; perhaps it has no process of its own")
     if -MAX_CLOCK_SKEW_S <= wall_s - drill.began_s < DRILL_TIMEOUT_S:
         return None
@@ -155,20 +155,20 @@ def drill_outcome(
     return DrillOutcome("failed", "the node did not execute it, or did not return in time")
 
 
-def _has_happened(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption]) -> bool:
+def _has_taken_effect(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption]) -> bool:
     match drill.kind:
         case "drain":
             return all(known.record.owner != drill.node for known in view.assignments.values())
         case "crash":
             known = view.resources.get(drill.resource)
             group = known.record.group if known is not None else ""
-            return any(one.group == group for one in _during(drill, ended))
+            return any(one.group == group for one in _drill_interruptions(drill, ended))
         case "kill" | "isolate":
             member = view.authority.members.get(drill.node)
             return member is not None and member.record.state == "up" and member.record.incarnation != drill.incarnation
 
 
-def _during(drill: Drill, ended: Iterable[EndedInterruption]) -> list[EndedInterruption]:
+def _drill_interruptions(drill: Drill, ended: Iterable[EndedInterruption]) -> list[EndedInterruption]:
     return [
         one
         for one in ended
@@ -178,12 +178,12 @@ def _during(drill: Drill, ended: Iterable[EndedInterruption]) -> list[EndedInter
     ]
 
 
-def with_result(
+def with_drill_outcome(
     view: ClusterView, drill: Drill, outcome: DrillOutcome, ended: Iterable[EndedInterruption], wall_s: float
 ) -> Drill:
     """Return the record of a finished drill, with the downtime of each group."""
     away_ms: dict[str, int] = {}
-    for one in _during(drill, ended) if drill.began_s else ():
+    for one in _drill_interruptions(drill, ended) if drill.began_s else ():
         if (known := view.groups.get(one.group)) is not None:
             lasted_ms = round(1000 * (one.until_s - one.interruption.since_s))
             away_ms[known.record.name] = away_ms.get(known.record.name, 0) + max(0, lasted_ms)
@@ -207,20 +207,20 @@ def resume_intent(intent: NodeIntent, drill: Drill) -> NodeIntent | None:
     return replace(intent, paused=False, drain="", drain_target=0) if intent.drain == drill.id else None
 
 
-def scheduled_node(view: ClusterView, hour: int, wall_s: float) -> int:
+def next_scheduled_drill_node(view: ClusterView, hour: int, wall_s: float) -> int:
     """Return the least recently tested node if a scheduled failover drill is due now, otherwise 0."""
     cluster = view.cluster_spec
     done = [known.record for known in view.drills.values() if known.record.state != "refused"]
     if not cluster.drill_interval_days or hour != cluster.drill_hour:
         return 0
     # A drill can begin at any minute of its hour. So the interval is shortened by an hour.
-    if any(abs(wall_s - one.requested_s) < cluster.drill_interval_days * DAY_S - 3600 for one in done):
+    if any(abs(wall_s - one.requested_s) < cluster.drill_interval_days * SECONDS_PER_DAY - 3600 for one in done):
         return 0
     last_s = {node: max((one.requested_s for one in done if one.node == node), default=0.0) for node in view.nodes}
     return min(last_s, key=lambda node: (last_s[node], node), default=0)
 
 
-def drill_sentence(drill: Drill) -> str:
+def describe_drill_outcome(drill: Drill) -> str:
     """Describe the outcome of a drill in one sentence."""
     if drill.state in ACTIVE:
         return "the drill is under way" if drill.state == "running" else "the drill begins soon"

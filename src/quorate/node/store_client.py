@@ -8,7 +8,14 @@ from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.core.authority.step_context import CommitRequest, NotExecuted, Outcome, ReadRequest, Responded, Unknown
+from quorate.core.authority.step_context import (
+    CommitRequest,
+    NotExecutedOutcome,
+    Outcome,
+    ReadRequest,
+    ResponseOutcome,
+    UnknownOutcome,
+)
 from quorate.core.authority.timings import Timings
 from quorate.model.records import (
     Absent,
@@ -118,18 +125,18 @@ MAX_READ_ATTEMPTS: Final = 3
 """How many times a read is sent. The first attempts may be lost if etcd's leader dies."""
 
 
-async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Responded:
+async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> ResponseOutcome:
     """Read from the store, and send the read again whenever no response comes within `max_wait_s`.
 
     Return the first response, even a late one: otherwise no lease could be renewed while the store is slow. Raises
     StoreError.
     """
 
-    async def send(timeout_s: float) -> Responded:
+    async def send(timeout_s: float) -> ResponseOutcome:
         sent_at = boot_time_s()
-        return Responded(sent_at, await store.read(keys=request.keys, timeout_s=timeout_s))
+        return ResponseOutcome(sent_at, await store.read(keys=request.keys, timeout_s=timeout_s))
 
-    attempts, done = list[asyncio.Task[Responded]](), set[asyncio.Task[Responded]]()
+    attempts, done = list[asyncio.Task[ResponseOutcome]](), set[asyncio.Task[ResponseOutcome]]()
     try:
         for left in range(MAX_READ_ATTEMPTS, 0, -1):
             attempts.append(start_task(send(left * max_wait_s), "read", raises=Exception))
@@ -183,7 +190,7 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
 async def execute_request(
     store: Store, request: ReadRequest | CommitRequest, timings: Timings, timeout_factor: int = 1
 ) -> Outcome:
-    """Execute an etcd read or transaction, and return `Responded`, `NotExecuted` or `Unknown`.
+    """Execute an etcd read or transaction, and return `ResponseOutcome`, `NotExecutedOutcome` or `UnknownOutcome`.
 
     After an immediate failure, sleep briefly to limit the retry rate. `timeout_factor` multiplies a transaction's
     timeout and the intervals between its attempts.
@@ -193,14 +200,14 @@ async def execute_request(
         if isinstance(request, ReadRequest):
             return await _read(store, request, timings.store_read_timeout_s)
         timeout_s = timeout_factor * timings.store_commit_timeout_s + EXTRA_WRITE_S * (len(request.writes) - 1)
-        return Responded(sent_at, await _commit(store, request, timeout_s))
+        return ResponseOutcome(sent_at, await _commit(store, request, timeout_s))
     except OutcomeUnknown:
-        return Unknown() if isinstance(request, CommitRequest) else NotExecuted()
+        return UnknownOutcome() if isinstance(request, CommitRequest) else NotExecutedOutcome()
     except StoreError as problem:
         await asyncio.sleep(RETRY_PAUSE_S)
         # etcd raises NOSPACE for the write that filled the quota, although it has applied that write.
         unknown = isinstance(problem, StoreAlarm) and isinstance(request, CommitRequest)
-        return Unknown() if unknown else NotExecuted()
+        return UnknownOutcome() if unknown else NotExecutedOutcome()
 
 
 def tls_context(pki: Path) -> ssl.SSLContext:

@@ -14,7 +14,7 @@ from quorate.control.cluster import networks
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.queries.networks import list_interfaces, list_networks, show_interface, show_network
 from quorate.control.queries.status import cluster_status
-from quorate.core.network.discovery import discover, networks_without_heartbeats
+from quorate.core.network.discovery import discover_networks, networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
@@ -27,7 +27,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
     """Provide three nodes and networks a and b. Each node hears all others."""
     async with faces_world(tmp_path) as made:
         records: list[tuple[str, Value]] = []
-        for spec in discover(made.view).networks:
+        for spec in discover_networks(made.view).networks:
             records.append((keys.SPEC_NETWORK + spec.id, spec))
         await made.put(*records)
         await hear(made, a=("23", "13", "12"), b=("23", "13", "12"))
@@ -124,7 +124,7 @@ async def test_new_default_role_applies_only_to_networks_that_are_found_later(wo
         await world.put(
             (keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards))
         )
-    await world.put(*[(keys.SPEC_NETWORK + spec.id, spec) for spec in discover(world.view).networks])
+    await world.put(*[(keys.SPEC_NETWORK + spec.id, spec) for spec in discover_networks(world.view).networks])
     roles = {network.name: network.role for network in list_networks(world).networks}
     assert roles == {"a": "both", "b": "both", "network_1": "client"}
 
@@ -175,7 +175,7 @@ async def test_new_name_of_a_network_replaces_the_old_one_everywhere(world: Node
     assert {name for known in world.view.nodes.values() for name in known.record.addresses} == {"front", "b"}
     assert world.view.cluster is not None
     assert world.view.cluster.record.networks == {"front": "127.0.1.0/24", "b": "127.0.2.0/24"}
-    assert not discover(world.view), "nothing is found anew under the old name"
+    assert not discover_networks(world.view), "nothing is found anew under the old name"
     await run(world, renaming("front", "Front"))
     assert await refused(world, renaming("b", "FRONT")) == {"name_in_use"}
     assert await refused(world, renaming("b", "-")) == {"name_form"}
@@ -210,7 +210,7 @@ async def test_warning_about_a_single_network_ends_when_a_second_one_is_found(tm
                 )
                 status = AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards)
                 await world.put((keys.status(node, "adapters"), status))
-            await world.put(*((keys.SPEC_NETWORK + spec.id, spec) for spec in discover(world.view).networks))
+            await world.put(*((keys.SPEC_NETWORK + spec.id, spec) for spec in discover_networks(world.view).networks))
             reported += [
                 problem.remedy for problem in cluster_status(world).problems if problem.code == "network_single"
             ]

@@ -14,7 +14,7 @@ from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.queries.objects import show_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.membership.versions import level_problems
+from quorate.core.membership.versions import functional_level_problems
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
@@ -144,4 +144,4 @@ async def test_property_that_version_1_0_does_not_know_needs_the_next_level(worl
 
 async def test_property_that_postgresql_had_in_version_1_0_needs_no_level(world: NodeInMemory) -> None:
     kinds = ("postgresql", "file_system", "replicated_disk")
-    assert [len(level_problems(world.view, kind, ["disk_timeout_ms"])) for kind in kinds] == [0, 1, 1]
+    assert [len(functional_level_problems(world.view, kind, ["disk_timeout_ms"])) for kind in kinds] == [0, 1, 1]

@@ -17,7 +17,7 @@ from quorate.control.nodes import evict as evicting
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.objects import show_group, show_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
@@ -105,6 +105,6 @@ async def test_confirm_off_ends_the_wait_of_a_group_whose_node_was_declared_down
     assert (await run(world, off())).changed
     shown = show_node(world, "node3")
     assert (shown.proof, shown.attestation) == ("confirmed", f"confirmed by ann at {world.wall_time()}: looked")
-    assert missing_proof(world.view, world.group_id("web")) is None
+    assert fencing_shortfall(world.view, world.group_id("web")) is None
     assert not (await run(world, off())).changed, "nothing waits for it any more"
     assert "required_proof_missing" not in problems(world)

@@ -21,7 +21,7 @@ from quorate.control.groups.move import move_group
 from quorate.control.queries.explain import explain_group_view
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.control.queries.status import cluster_status
-from quorate.core.group_run import BringOnline, ForceOffline, GroupRun
+from quorate.core.group_run import BringOnline, ForceOffline, GroupController
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -86,7 +86,7 @@ class Owner:
 
     def __init__(self, world: NodeInMemory) -> None:
         self.world = world
-        self.run = GroupRun(world.group_id("web"))
+        self.run = GroupController(world.group_id("web"))
         self.now = 0.0
 
     def hears(self, state: channel.State) -> None:

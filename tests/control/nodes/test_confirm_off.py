@@ -11,11 +11,11 @@ from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.objects import show_node
-from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Peer, Report
-from quorate.core.authority.renewal import renew
+from quorate.core.authority.renewal import renew_lease_via_store
 from quorate.core.authority.step_context import CommitRequest, StepContext, attestation_of
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.cluster.membership import Attestation, MemberRecord, SuspicionRecord
@@ -83,7 +83,7 @@ async def test_confirm_off_is_recorded_with_author_time_and_reason(world: NodeIn
 async def step(world: NodeInMemory, node: int, act: Callable[[StepContext], None]) -> MemberRecord:
     """Let a node act on its present view. Write what it asks for, and return the record of node 3."""
     report = Report(serial=1, now=0.0, incarnation="", lease_until=9.0, ended="", released_epoch=0, acting=node == 1)
-    context = StepContext(node, FAST, 0.0, world.view.authority, report, f"{node}.a")
+    context = StepContext(node, FAST_TIMINGS, 0.0, world.view.authority, report, f"{node}.a")
     act(context)
     (request,) = context.requests
     assert isinstance(request, CommitRequest)
@@ -97,14 +97,16 @@ async def test_new_suspicion_of_a_node_does_not_count_as_confirmed_off(world: No
     """Somebody confirmed that a living node was off. The node clears the suspicion, then it is silent again."""
 
     def suspect_again(context: StepContext) -> None:
-        suspicions, silent = Suspicions(), Peer(3, "3.a")
+        suspicions, silent = FailureDetector(), Peer(3, "3.a")
         suspicions.start(silent, context)
         suspicions.record_order(1, context)
         suspicions.advance(context, frozenset({silent}), takeover=False)
 
     await suspect(world)
     await run(world, off())
-    assert (await step(world, 3, lambda context: renew(context, leads=False, proved_at=0.0))).suspicion is None
+    assert (
+        await step(world, 3, lambda context: renew_lease_via_store(context, leads=False, proved_at=0.0))
+    ).suspicion is None
     again = await step(world, 1, suspect_again)
     assert again.suspicion is not None
     assert attestation_of(again) is None

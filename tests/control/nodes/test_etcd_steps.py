@@ -10,7 +10,7 @@ from quorate.control.nodes.pause_drain_stop import restart_node
 from quorate.control.nodes.rebuild_member import rebuild_etcd_member
 from quorate.control.nodes.upgrade_node import until_node_upgraded, upgrade_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
+from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_upgrade
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
@@ -69,7 +69,7 @@ async def test_next_node_is_upgraded_only_after_the_member_of_the_previous_one_w
     await run(world, lambda view, at: upgrade_node(view, "node2", at))
     request = pending_upgrade(world.view, 1)
     await report(world, 1, replace(newer, restarts=True), request)
-    assert (next_upgrade(world.view), until_node_upgraded(1)(world.view)) == (0, "pending")
+    assert (next_node_to_upgrade(world.view), until_node_upgraded(1)(world.view)) == (0, "pending")
     await report(world, 1, replace(newer, running="3.5.30"), request)
-    assert (next_upgrade(world.view), until_node_upgraded(1)(world.view)) == (2, "done")
+    assert (next_node_to_upgrade(world.view), until_node_upgraded(1)(world.view)) == (2, "done")
     assert "member_runs_former_etcd" not in remedies(world)

@@ -12,7 +12,7 @@ from quorate.control.nodes.operations import list_operations
 from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.control.nodes.upgrade_node import until_node_upgraded, upgrade_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
+from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_upgrade
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -31,21 +31,21 @@ async def report(world: NodeInMemory, node: int, problem: str = "") -> None:
 
 
 async def test_nodes_are_upgraded_one_after_the_other_in_the_order_of_the_requests(world: NodeInMemory) -> None:
-    assert next_upgrade(world.view) == 0
+    assert next_node_to_upgrade(world.view) == 0
     for name in ("node3", "node1", "node2"):
         await ask(world, name)
     assert [(one.verb, one.name) for one in list_operations(world).operations] == [
         ("upgrade", "node3"), ("upgrade", "node1"), ("upgrade", "node2"),
     ]  # fmt: skip
     for node in (3, 1, 2):
-        assert next_upgrade(world.view) == node
+        assert next_node_to_upgrade(world.view) == node
         assert until_node_upgraded(node)(world.view) == "pending"
         await report(world, node)
         assert until_node_upgraded(node)(world.view) == "done"
-    assert next_upgrade(world.view) == 0
+    assert next_node_to_upgrade(world.view) == 0
     assert not list_operations(world).operations
     await ask(world, "node3")
-    assert next_upgrade(world.view) == 3, "a node can be upgraded again"
+    assert next_node_to_upgrade(world.view) == 3, "a node can be upgraded again"
 
 
 async def test_request_from_a_node_with_a_slow_clock_overtakes_no_running_upgrade(world: NodeInMemory) -> None:
@@ -54,7 +54,7 @@ async def test_request_from_a_node_with_a_slow_clock_overtakes_no_running_upgrad
 
     await ask(world, "node2")
     await run(world, ask_with_old_id)
-    assert next_upgrade(world.view) == 2
+    assert next_node_to_upgrade(world.view) == 2
 
 
 async def test_request_is_decided_again_if_another_one_came_between(world: NodeInMemory) -> None:
@@ -67,10 +67,10 @@ async def test_node_that_starts_anew_has_no_open_upgrade_and_delays_no_other_nod
     await ask(world, "node1")
     await ask(world, "node2")
     await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a")))
-    assert next_upgrade(world.view) == 2
+    assert next_node_to_upgrade(world.view) == 2
     assert until_node_upgraded(1)(world.view) == "failed"
     await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.b")))
-    assert next_upgrade(world.view) == 2
+    assert next_node_to_upgrade(world.view) == 2
 
 
 async def test_status_says_why_a_node_keeps_its_version_until_the_next_request(world: NodeInMemory) -> None:
@@ -87,7 +87,7 @@ async def test_status_says_why_a_node_keeps_its_version_until_the_next_request(w
 async def test_resuming_a_node_does_not_cancel_its_upgrade(world: NodeInMemory) -> None:
     await ask(world, "node2")
     await run(world, lambda view, change_context: resume_node(view, "node2", ResumeRequest(), change_context))
-    assert next_upgrade(world.view) == 2
+    assert next_node_to_upgrade(world.view) == 2
 
 
 @pytest.mark.parametrize(("name", "code"), [("node3", "node_must_be_up"), ("nobody", "name_unknown")])

@@ -19,7 +19,7 @@ from quorate.control.queries.stale_data import store_outage_problem, store_outag
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.quorum.outlook import forced_out_voters
-from quorate.core.quorum.votes import ForgetForcedQuorum, NodeVote, StoreMember, VoteState, next_vote_step
+from quorate.core.quorum.votes import ClearForcedQuorum, NodeVote, StoreMember, VoteState, next_vote_step
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
@@ -321,7 +321,7 @@ async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path
         )
         assert step() is None
         await world.delete(f"{keys.SPEC_NODE}2", f"{keys.SPEC_NODE}3")
-        assert step() == ForgetForcedQuorum()
+        assert step() == ClearForcedQuorum()
         await world.delete(keys.FORCED)
         assert "quorum_forced" not in {problem.code for problem in cluster_status(world).problems}
 

@@ -14,7 +14,7 @@ from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import explain_group_view, explain_node_view
 from quorate.control.queries.objects import list_resources
 from quorate.control.queries.status import cluster_status
-from quorate.core.timings.suspend_limits import update_suspended
+from quorate.core.timings.suspend_limits import update_node_liveness
 from quorate.model import keys
 from quorate.model.base import replace
 
@@ -48,7 +48,7 @@ async def test_status_shows_which_groups_are_frozen_and_which_were_killed(suspen
 
 
 async def test_node_that_has_killed_its_groups_at_their_limit_shows_them_as_offline(suspended: NodeInMemory) -> None:
-    update_suspended(suspended.view, 2, dataclasses.replace(REPORT, now=70.0, lapsed_at=9.0))
+    update_node_liveness(suspended.view, 2, dataclasses.replace(REPORT, now=70.0, lapsed_at=9.0))
     assert [one.state for one in cluster_status(suspended).groups] == ["offline", "offline", "online"]
 
 

@@ -6,11 +6,11 @@ import pytest
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
-from quorate.core.authority.cluster_formation import Formation
+from quorate.core.authority.cluster_formation import ClusterFormation
 from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.messages import Heard, Peer, Report
-from quorate.core.authority.step_context import CommitRequest, Responded, StepContext, Unknown
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.step_context import CommitRequest, ResponseOutcome, StepContext, UnknownOutcome
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.cluster.membership import Attestation, CoordinatorRecord, MemberRecord, MemberState, SuspicionRecord
@@ -26,7 +26,7 @@ class World:
         self.view = AuthorityView(frozenset(range(1, 6)))
         self.now = 100.0
         self.revision = 1
-        self.formation = Formation(self.now)
+        self.formation = ClusterFormation(self.now)
         self.heard: tuple[Heard, ...] = ()
         self.busy: frozenset[purposes.Purpose] = frozenset()
         self.confirms = True
@@ -57,7 +57,7 @@ class World:
             acting=False,
             heard=self.heard,
         )
-        context = StepContext(1, FAST, self.now, self.view, report, "1.b", self.busy)
+        context = StepContext(1, FAST_TIMINGS, self.now, self.view, report, "1.b", self.busy)
         self.formation.step(context, BOOT)
         if self.confirms and self.formation.order_serial == 0:
             self.formation.record_order(1, context)
@@ -68,14 +68,16 @@ class World:
         """Record the suspicion of that node, and report the answer."""
         suspicion = SuspicionRecord(id="1.b.f1", author=1, epoch=3)
         revision = self.member(node, up=True, suspicion=suspicion)
-        outcome = Responded(self.now, CommitResult(Position(1, revision), succeeded=True))
+        outcome = ResponseOutcome(self.now, CommitResult(Position(1, revision), succeeded=True))
         self.formation.handle_outcome(purposes.SuspectBeforeForming(f"{node}.a"), outcome, self.now)
 
 
 def test_starting_node_suspects_the_coordinator_only_after_the_suspicion_time() -> None:
     world = World()
-    assert world.step(FAST.suspicion_s * 0.9) == []
-    assert [request.purpose for request in world.step(FAST.suspicion_s * 0.2)] == [purposes.SuspectBeforeForming("2.a")]
+    assert world.step(FAST_TIMINGS.suspicion_s * 0.9) == []
+    assert [request.purpose for request in world.step(FAST_TIMINGS.suspicion_s * 0.2)] == [
+        purposes.SuspectBeforeForming("2.a")
+    ]
 
 
 def test_starting_node_suspects_nobody_until_its_sentinel_stops_acknowledging() -> None:
@@ -95,11 +97,11 @@ def test_node_does_not_form_a_cluster_while_it_hears_an_acting_coordinator() -> 
 @pytest.mark.conformance("CF-01")
 def test_node_forms_the_cluster_only_when_the_wait_after_its_suspicion_is_over() -> None:
     world = World()
-    world.step(FAST.suspicion_s)
+    world.step(FAST_TIMINGS.suspicion_s)
     world.suspicion_answered(2)
-    assert world.step(FAST.declaration_wait_s * 0.99) == []
-    (commit,) = world.step(FAST.declaration_wait_s * 0.02)
-    assert commit.purpose == purposes.Form()
+    assert world.step(FAST_TIMINGS.declaration_wait_s * 0.99) == []
+    (commit,) = world.step(FAST_TIMINGS.declaration_wait_s * 0.02)
+    assert commit.purpose == purposes.FormCluster()
     assert {guard.key for guard in commit.guards} == {keys.COORDINATOR, *(keys.member(node) for node in range(1, 6))}
 
 
@@ -107,7 +109,7 @@ def test_node_forms_the_cluster_only_when_the_wait_after_its_suspicion_is_over()
 def test_new_coordinator_records_whether_its_machine_has_restarted(boot_id: str, machine_kept_running: bool) -> None:
     world = World(up=())
     world.member(1, up=True, boot_id=boot_id)
-    (commit,) = world.step(FAST.suspicion_s)
+    (commit,) = world.step(FAST_TIMINGS.suspicion_s)
     assert (
         Put(keys.COORDINATOR, encode(CoordinatorRecord(node=1, epoch=4, machine_kept_running=machine_kept_running)))
         in commit.writes
@@ -117,11 +119,11 @@ def test_new_coordinator_records_whether_its_machine_has_restarted(boot_id: str,
 def test_wait_starts_again_when_another_node_becomes_coordinator() -> None:
     """Simulation seed 294 of 22 November: another node took over during the wait, and was declared down at once."""
     world = World(up=(1, 2, 3))
-    world.step(FAST.suspicion_s)
+    world.step(FAST_TIMINGS.suspicion_s)
     world.suspicion_answered(2)
     world.member(2, up=False)
     world.write(keys.COORDINATOR, CoordinatorRecord(node=3, epoch=4))
-    (request,) = world.step(FAST.declaration_wait_s * 1.1)
+    (request,) = world.step(FAST_TIMINGS.declaration_wait_s * 1.1)
     assert request.purpose == purposes.SuspectBeforeForming("3.a")
 
 
@@ -132,22 +134,22 @@ def test_wait_starts_again_when_another_node_becomes_coordinator() -> None:
 )
 def test_starting_node_forms_the_cluster_only_if_a_condition_of_rule_13_is_met(up: tuple[int, ...], may: bool) -> None:
     world = World(up=up)
-    assert bool(world.step(FAST.suspicion_s)) is may
+    assert bool(world.step(FAST_TIMINGS.suspicion_s)) is may
 
 
 def test_node_forms_the_cluster_without_a_further_wait_after_a_clean_shutdown() -> None:
     world = World(up=())
-    assert [request.purpose for request in world.step(FAST.suspicion_s)] == [purposes.Form()]
+    assert [request.purpose for request in world.step(FAST_TIMINGS.suspicion_s)] == [purposes.FormCluster()]
 
 
 def test_suspicion_stays_when_an_attempt_of_unknown_outcome_is_made_void() -> None:
     """Without it, the coordinator would seem to have cleared the suspicion. Then no node would replace a dead one."""
     world = World()
-    world.step(FAST.suspicion_s)
+    world.step(FAST_TIMINGS.suspicion_s)
     world.suspicion_answered(2)
-    world.step(FAST.declaration_wait_s * 1.01)
-    world.formation.handle_outcome(purposes.Form(), Unknown(), world.now)
-    settle = next(request for request in world.step() if request.purpose == purposes.SettleForming())
+    world.step(FAST_TIMINGS.declaration_wait_s * 1.01)
+    world.formation.handle_outcome(purposes.FormCluster(), UnknownOutcome(), world.now)
+    settle = next(request for request in world.step() if request.purpose == purposes.CancelFormCluster())
     (write,) = settle.writes
     assert isinstance(write, Put)
     assert decode(write.value, MemberRecord).suspicion is not None
@@ -160,19 +162,19 @@ def test_coordinator_that_cleared_the_suspicion_is_suspected_again_after_one_wai
     Without a new suspicion, no other node would form the cluster.
     """
     world = World()
-    world.step(FAST.suspicion_s)
+    world.step(FAST_TIMINGS.suspicion_s)
     world.suspicion_answered(2)
     world.member(2, up=True)
     assert world.step() == []
-    assert world.step(FAST.declaration_wait_s * 0.9) == []
-    assert [request.purpose for request in world.step(FAST.declaration_wait_s * 0.2)] == [
+    assert world.step(FAST_TIMINGS.declaration_wait_s * 0.9) == []
+    assert [request.purpose for request in world.step(FAST_TIMINGS.declaration_wait_s * 0.2)] == [
         purposes.SuspectBeforeForming("2.a")
     ]
 
 
 def test_starting_node_does_not_wait_for_a_coordinator_that_was_confirmed_off() -> None:
     world = World(up=(2, 3, 4, 5))
-    world.now += FAST.suspicion_s
+    world.now += FAST_TIMINGS.suspicion_s
     assert world.step() == []  # the others block a majority: it must wait to be admitted
     said = Attestation(kind="confirmed", by="ann", at="2027-01-15T08:00:00Z")
     revision = world.member(2, up=True, suspicion=SuspicionRecord(id="3.a.1", author=3, epoch=3, attestation=said))
@@ -190,8 +192,8 @@ def test_node_forms_the_cluster_only_if_an_unseen_coordinator_record_is_absent()
     """
     world = World(up=())
     del world.view.members[2]
-    (commit,) = world.step(FAST.suspicion_s)
-    assert commit.purpose == purposes.Form()
+    (commit,) = world.step(FAST_TIMINGS.suspicion_s)
+    assert commit.purpose == purposes.FormCluster()
     assert Absent(keys.member(2)) in commit.guards
 
 

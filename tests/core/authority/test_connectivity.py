@@ -9,7 +9,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.core.authority.connectivity import Expel, Resign, choose_remedy, largest_connected, mutual_pairs
+from quorate.core.authority.connectivity import (
+    ExpelRemedy,
+    ResignRemedy,
+    choose_remedy,
+    maximum_clique,
+    symmetric_adjacency,
+)
 
 Rows = Mapping[int, frozenset[int]]
 
@@ -52,7 +58,7 @@ def test_largest_connected_set_equals_the_result_of_a_search_through_all_sets(
     matrix: tuple[frozenset[int], int, Rows],
 ) -> None:
     nodes, leader, rows = matrix
-    assert largest_connected(nodes, mutual_pairs(rows), leader) == best_by_trying_all(nodes, rows, leader)
+    assert maximum_clique(nodes, symmetric_adjacency(rows), leader) == best_by_trying_all(nodes, rows, leader)
 
 
 @given(matrices())
@@ -65,14 +71,14 @@ def test_coordinator_resigns_or_expels_nodes_only_if_it_does_not_hear_all_nodes(
     match choose_remedy(leader, nodes, rows, {}):
         case None:
             assert leader in hears_all
-        case Resign(to=to):
+        case ResignRemedy(to=to):
             assert leader not in hears_all
             if hears_all:
                 assert to == min(hears_all)
             else:
                 assert leader not in best_by_trying_all(nodes, rows, leader)
                 assert to == min(best_by_trying_all(nodes, rows, leader))
-        case Expel(nodes=out):
+        case ExpelRemedy(nodes=out):
             assert not hears_all
             assert nodes - set(out) == best_by_trying_all(nodes, rows, leader)
             assert leader not in out
@@ -85,9 +91,9 @@ def test_cut_is_solved_by_at_most_one_resignation_and_one_expulsion(matrix: tupl
         match choose_remedy(leader, nodes, rows, {}):
             case None:
                 return
-            case Resign(to=to):
+            case ResignRemedy(to=to):
                 leader = to
-            case Expel(nodes=out):
+            case ExpelRemedy(nodes=out):
                 nodes -= set(out)
     assert choose_remedy(leader, nodes, rows, {}) is None
 
@@ -104,7 +110,7 @@ def test_remedy_for_a_cut_does_not_depend_on_the_order_of_reports(
 
 def test_coordinator_resigns_to_the_only_node_that_hears_both_others() -> None:
     rows = {1: frozenset({3}), 2: frozenset({3}), 3: frozenset({1, 2})}
-    assert choose_remedy(1, frozenset({1, 2, 3}), rows, {}) == Resign(3)
+    assert choose_remedy(1, frozenset({1, 2, 3}), rows, {}) == ResignRemedy(3)
     assert choose_remedy(3, frozenset({1, 2, 3}), rows, {}) is None
 
 
@@ -112,7 +118,7 @@ def test_remedy_is_found_for_64_nodes_that_are_cut_in_pairs() -> None:
     nodes = frozenset(range(1, 65))
     partner = {node: node + 1 if node % 2 else node - 1 for node in nodes}
     rows = {node: nodes - {node, partner[node]} for node in nodes}
-    assert choose_remedy(2, nodes, rows, {}) == Expel((1, *range(4, 65, 2)))
+    assert choose_remedy(2, nodes, rows, {}) == ExpelRemedy((1, *range(4, 65, 2)))
 
 
 def row(*nodes: int) -> frozenset[int]:
@@ -126,8 +132,8 @@ def test_coordinator_that_hears_nobody_stays_unless_the_others_hear_each_other(w
 
 
 def test_coordinator_that_hears_nobody_resigns_to_a_node_that_hears_the_others() -> None:
-    assert choose_remedy(1, row(1, 2, 3), {1: row()}, {2: row(3), 3: row(2)}) == Resign(2)
-    assert choose_remedy(1, row(1, 2, 3, 4), {1: row()}, {2: row(3), 3: row(2, 4), 4: row(3)}) == Resign(3)
+    assert choose_remedy(1, row(1, 2, 3), {1: row()}, {2: row(3), 3: row(2)}) == ResignRemedy(2)
+    assert choose_remedy(1, row(1, 2, 3, 4), {1: row()}, {2: row(3), 3: row(2, 4), 4: row(3)}) == ResignRemedy(3)
 
 
 def test_coordinator_that_hears_one_of_four_nodes_expels_nobody() -> None:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.forced_epoch import EPOCH_STEP, is_superseded
+from quorate.core.authority.forced_epoch import LEGACY_FORCED_EPOCH_INCREMENT, is_superseded
 from quorate.core.authority.messages import Heard, Peer
 
-FORCED = Heard(Peer(1, "1.a"), epoch=7 + EPOCH_STEP, up=True, acting=True, silent=False)
+FORCED = Heard(Peer(1, "1.a"), epoch=7 + LEGACY_FORCED_EPOCH_INCREMENT, up=True, acting=True, silent=False)
 
 
 def test_replica_is_abandoned_also_if_the_lost_nodes_have_changed_their_coordinator() -> None:

@@ -19,7 +19,7 @@ from quorate.core.authority.heartbeat_intervals import (
     routed_peer_addresses,
     transition_timings,
 )
-from quorate.core.authority.timings import FAST, HeartbeatTiming
+from quorate.core.authority.timings import FAST_TIMINGS, HeartbeatTiming
 from quorate.core.network.discovery import heartbeat_intervals_of, heartbeat_settings_of
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -63,7 +63,7 @@ def test_unset_heartbeat_settings_come_from_the_same_subnet_then_the_profile() -
     assert settings.timings().pace == HeartbeatTiming(0.06, 0.18)
     assert settings.timings("cross_subnet").pace == HeartbeatTiming(0.06, 0.18)
     assert settings.timings("cross_site").pace == HeartbeatTiming(0.06, 0.3)
-    assert HeartbeatSettings("fast").timings("cross_site") == FAST
+    assert HeartbeatSettings("fast").timings("cross_site") == FAST_TIMINGS
 
 
 @given(ADDRESSES, ADDRESSES)

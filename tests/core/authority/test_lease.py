@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.lease import Lease, LeaseExtended, StopAll
+from quorate.core.authority.lease import Lease, PublishLeaseExpiry, StopAllResources
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
-from quorate.core.authority.timings import DEFAULT
+from quorate.core.authority.timings import DEFAULT_TIMINGS
 
 ME, LEADER, OTHER = Peer(1, "1.a"), Peer(2, "2.a"), Peer(3, "3.a")
-L = DEFAULT.lease_s
+L = DEFAULT_TIMINGS.lease_s
 
 
 def member(**more: object) -> Lease:
-    lease = Lease(1, DEFAULT, 0.0)
+    lease = Lease(1, DEFAULT_TIMINGS, 0.0)
     fields: dict[str, object] = {"serial": 1, "incarnation": "1.a", "up": True, "epoch": 4, "coordinator": 2}
     lease.apply_order(Order(**{**fields, "acknowledge": (LEADER,), **more}), 0.0)  # type: ignore[arg-type]
     return lease
@@ -33,7 +33,7 @@ def beat(sender: Peer, *, epoch: int = 4, acting: bool = False, sent_at: float =
 def test_lease_counts_from_the_time_when_its_request_was_sent() -> None:
     lease = member()
     assert lease.handle_acknowledgement(ack(LEADER, 1.0), 1.3) == (
-        LeaseExtended("1.a", 1.0 + L, lease.timings.ending_s),
+        PublishLeaseExpiry("1.a", 1.0 + L, lease.timings.ending_s),
     )
     assert lease.is_valid(1.0 + L - 0.001)
     assert not lease.is_valid(1.0 + L)
@@ -57,7 +57,7 @@ def test_resources_end_with_the_lease_and_their_end_is_confirmed_only_when_done(
     lease = member()
     lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
     lease.record_progress(1.0 + L)
-    assert lease.tick(1.0 + L) == (StopAll("1.a", "the lease expired"),)
+    assert lease.tick(1.0 + L) == (StopAllResources("1.a", "the lease expired"),)
     assert lease.ended == ""
     assert lease.renew(Renewal("1.a", 0, 2.3), 2.4) == ()
     lease.confirm_stopped("1.a", 2.5)
@@ -69,7 +69,7 @@ def test_new_incarnation_starts_only_when_the_previous_one_has_ended() -> None:
     lease = member()
     lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
     effects = lease.apply_order(Order(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)
-    assert effects == (StopAll("1.a", "the daemon asks for a new incarnation"),)
+    assert effects == (StopAllResources("1.a", "the daemon asks for a new incarnation"),)
     assert lease.order.incarnation == "1.a"
     lease.confirm_stopped("1.a", 1.2)
     assert lease.order.incarnation == "1.b"
@@ -109,7 +109,7 @@ def test_coordinator_without_authority_acknowledges_nobody() -> None:
 def test_coordinator_that_released_its_role_does_not_act_again_in_that_epoch() -> None:
     lease = leader()
     lease.renew(Renewal("1.a", 4, 0.9), 1.0)
-    lease.tick(1.0 + DEFAULT.hang_limit_s)
+    lease.tick(1.0 + DEFAULT_TIMINGS.hang_limit_s)
     assert lease.released_epoch == 4
     lease.renew(Renewal("1.a", 4, 2.0), 2.1)
     assert not lease.acting(2.1)
@@ -131,7 +131,7 @@ def test_node_with_a_hung_service_gets_its_lease_from_the_next_coordinator() -> 
     lease = leader()
     lease.renew(Renewal("1.a", 4, 0.9), 1.0)
     lease.tick(2.0)
-    lease.learn_epoch(beat(OTHER, epoch=5, acting=True))
+    lease.adopt_epoch(beat(OTHER, epoch=5, acting=True))
     assert (lease.order.epoch, lease.order.coordinator) == (5, 3)
     lease.handle_acknowledgement(ack(OTHER, 2.0, epoch=5), 2.1)
     assert lease.is_valid(3.0)
@@ -139,7 +139,7 @@ def test_node_with_a_hung_service_gets_its_lease_from_the_next_coordinator() -> 
 
 def test_outdated_order_does_not_undo_an_epoch_that_was_learned_from_heartbeats() -> None:
     lease = member()
-    lease.learn_epoch(beat(OTHER, epoch=6, acting=True))
+    lease.adopt_epoch(beat(OTHER, epoch=6, acting=True))
     lease.apply_order(Order(serial=9, incarnation="1.a", up=True, epoch=4, coordinator=2, acknowledge=(LEADER,)), 1.0)
     assert (lease.order.epoch, lease.order.coordinator, lease.order.serial) == (6, 3, 9)
     assert lease.order.acknowledge == (OTHER,)
@@ -147,5 +147,5 @@ def test_outdated_order_does_not_undo_an_epoch_that_was_learned_from_heartbeats(
 
 def test_new_epoch_is_learned_only_from_an_acting_coordinator() -> None:
     lease = member()
-    lease.learn_epoch(beat(OTHER, epoch=6, acting=False))
+    lease.adopt_epoch(beat(OTHER, epoch=6, acting=False))
     assert lease.order.epoch == 4

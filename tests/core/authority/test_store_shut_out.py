@@ -11,14 +11,14 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.authority.admission import Admissions
-from quorate.core.authority.cluster_formation import Formation
-from quorate.core.authority.compose_order import MembershipTasks, compose
-from quorate.core.authority.coordinator_handover import Handover
-from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.admission import AdmissionController
+from quorate.core.authority.cluster_formation import ClusterFormation
+from quorate.core.authority.compose_order import MembershipTasks, build_sentinel_order
+from quorate.core.authority.coordinator_handover import CoordinatorHandover
+from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Report
 from quorate.core.authority.step_context import StepContext
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
@@ -41,9 +41,9 @@ def holds_without_store(cluster: Cluster) -> bool:
     report = Report(
         serial=1, now=9.0, incarnation="1.a", lease_until=99.0, ended="", released_epoch=0, acting=True, heard=()
     )
-    context = StepContext(1, FAST, 9.0, cluster.view.authority, report, "1.a", frozenset())
-    duties = MembershipTasks(Suspicions(), Admissions(), Formation(9.0), Handover())
-    return compose(context, duties, serial=1, up=True, leads=True, leaving=False).votes_block
+    context = StepContext(1, FAST_TIMINGS, 9.0, cluster.view.authority, report, "1.a", frozenset())
+    duties = MembershipTasks(FailureDetector(), AdmissionController(), ClusterFormation(9.0), CoordinatorHandover())
+    return build_sentinel_order(context, duties, serial=1, up=True, leads=True, leaving=False).votes_block
 
 
 @pytest.mark.parametrize(

@@ -8,21 +8,29 @@ import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.lease import KillFrozenExcept, Lease, LeaseExtended, Phase, Resume, StopAll, Suspend
+from quorate.core.authority.lease import (
+    FreezeGroups,
+    KillFrozenGroups,
+    Lease,
+    LeasePhase,
+    PublishLeaseExpiry,
+    StopAllResources,
+    ThawGroups,
+)
 from quorate.core.authority.messages import Heard, Order, Peer, Renewal
 from quorate.core.authority.step_context import StepContext
-from quorate.core.authority.suspension import IDLE_TIMEOUT_S, SETTLING_TIMEOUT_S, SuspendLimitsByGroup
+from quorate.core.authority.suspension import FREEZE_TIMEOUT_S, IDLE_SUSPENSION_TIMEOUT_S, SuspendLimitsByGroup
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S, SuspicionDelay
-from quorate.core.authority.timings import DEFAULT
+from quorate.core.authority.timings import DEFAULT_TIMINGS
 
-L, G = DEFAULT.lease_s, DEFAULT.ending_s
+L, G = DEFAULT_TIMINGS.lease_s, DEFAULT_TIMINGS.ending_s
 END = 1.0 + L
 LIMITS = {"long": 60.0, "short": 5.0, "never": 0.0}
 FROZEN = frozenset({"long", "short"})
 
 
 def granted(limits: SuspendLimitsByGroup | None = LIMITS) -> Lease:
-    lease = Lease(1, replace(DEFAULT, hang_limit_s=1000.0), 0.0)
+    lease = Lease(1, replace(DEFAULT_TIMINGS, hang_limit_s=1000.0), 0.0)
     lease.apply_order(Order(serial=1, incarnation="1.a", up=True, epoch=4, coordinator=2), 0.0)
     lease.limits = limits
     renew(lease, 1.0)
@@ -42,7 +50,7 @@ def suspended() -> Lease:
 
 def test_node_freezes_the_groups_that_allow_it_and_confirms_no_end() -> None:
     lease = granted()
-    assert lease.tick(END) == (Suspend(FROZEN, END + 0.25 * G, END + 0.75 * G),)
+    assert lease.tick(END) == (FreezeGroups(FROZEN, END + 0.25 * G, END + 0.75 * G),)
     assert not lease.is_safe(END), "the watchdog gets no signal before the kernel has confirmed the freeze"
     lease.confirm_frozen(FROZEN, END + 0.01)
     assert (lease.is_safe(END + 1), lease.is_valid(END + 1), lease.ended) == (True, False, "")
@@ -53,7 +61,7 @@ def test_node_freezes_the_groups_that_allow_it_and_confirms_no_end() -> None:
 def test_incarnation_ends_if_nothing_may_be_frozen_or_the_sentinel_is_late(
     limits: SuspendLimitsByGroup | None, late_s: float
 ) -> None:
-    assert granted(limits).tick(END + late_s) == (StopAll("1.a", "the lease expired"),)
+    assert granted(limits).tick(END + late_s) == (StopAllResources("1.a", "the lease expired"),)
 
 
 def test_node_resumes_only_after_the_freeze_and_with_half_a_lease_left() -> None:
@@ -62,30 +70,32 @@ def test_node_resumes_only_after_the_freeze_and_with_half_a_lease_left() -> None
     assert renew(lease, END + 0.001) == ()
     lease.confirm_frozen(FROZEN, END + 0.01)
     assert renew(lease, 4.0, later_s=0.6 * L) == ()
-    assert renew(lease, 5.0) == (LeaseExtended("1.a", 5.0 + L, G), Resume(5.0 + L))
+    assert renew(lease, 5.0) == (PublishLeaseExpiry("1.a", 5.0 + L, G), ThawGroups(5.0 + L))
     assert lease.is_valid(5.0)
 
 
 def test_each_group_is_killed_at_its_limit_and_the_incarnation_ends_with_the_last() -> None:
     lease = suspended()
     assert lease.deadline() == END + 5.0
-    assert lease.tick(END + 5.0) == (KillFrozenExcept(frozenset({"long"})),)
+    assert lease.tick(END + 5.0) == (KillFrozenGroups(frozenset({"long"})),)
     assert renew(lease, END + 5.001) == (), "the killed group may still exist"
     lease.confirm_frozen(frozenset({"long"}), END + 5.01)
-    assert lease.tick(END + 60.0) == (StopAll("1.a", "no group may stay suspended any longer"),)
+    assert lease.tick(END + 60.0) == (StopAllResources("1.a", "no group may stay suspended any longer"),)
     assert renew(lease, END + 60.1) == ()
 
 
 def test_incarnation_ends_if_the_kernel_does_not_confirm_the_freeze() -> None:
     lease = granted()
     lease.tick(END)
-    assert lease.tick(END + SETTLING_TIMEOUT_S) == (StopAll("1.a", "something was neither frozen nor killed in time"),)
+    assert lease.tick(END + FREEZE_TIMEOUT_S) == (
+        StopAllResources("1.a", "something was neither frozen nor killed in time"),
+    )
 
 
 def test_suspended_node_that_must_leave_kills_without_thawing() -> None:
     lease = suspended()
     assert lease.apply_order(replace(lease.order, serial=2, end_all=True), 4.0) == (
-        StopAll("1.a", "ordered by the daemon"),
+        StopAllResources("1.a", "ordered by the daemon"),
     )
     assert (lease.confirm_frozen(FROZEN, 4.1), renew(lease, 4.2)) == ((), ())
 
@@ -94,8 +104,10 @@ def test_node_without_groups_keeps_its_incarnation_for_a_minute() -> None:
     lease = granted({})
     lease.tick(END)
     lease.confirm_frozen(frozenset(), END)
-    assert (lease.tick(END + IDLE_TIMEOUT_S - 1), lease.phase) == ((), Phase.SUSPENDED)
-    assert lease.tick(END + IDLE_TIMEOUT_S) == (StopAll("1.a", "no group may stay suspended any longer"),)
+    assert (lease.tick(END + IDLE_SUSPENSION_TIMEOUT_S - 1), lease.phase) == ((), LeasePhase.SUSPENDED)
+    assert lease.tick(END + IDLE_SUSPENSION_TIMEOUT_S) == (
+        StopAllResources("1.a", "no group may stay suspended any longer"),
+    )
 
 
 class Observer:
@@ -113,7 +125,8 @@ class Observer:
         report = replace(REPORT, now=now, lease_until=until, lapsed_at=lapsed_at, heard=heard, silent=silent)
         report = replace(report, acting=has_lease)
         return {
-            peer.node for peer in self.patience.silent_peers(StepContext(1, DEFAULT, now, self.view, report, "1.a"))
+            peer.node
+            for peer in self.patience.unreachable_peers(StepContext(1, DEFAULT_TIMINGS, now, self.view, report, "1.a"))
         }
 
     def after_silence(self, lapsed_at: float, back_at: float) -> set[int]:
@@ -144,7 +157,7 @@ def test_nobody_waits_if_a_witness_has_replaced_the_silent_node() -> None:
 def test_node_that_is_heard_but_stays_suspended_counts_as_silent() -> None:
     one = Observer()
     assert one.silent(10.0, n2="suspended") == set()
-    assert one.silent(10.01 + 2 * DEFAULT.suspicion_s, n2="suspended") == {2}
+    assert one.silent(10.01 + 2 * DEFAULT_TIMINGS.suspicion_s, n2="suspended") == {2}
 
 
 def test_suspended_node_gets_its_time_only_when_the_coordinator_can_acknowledge_it() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.core.explain.group import Explanation, explain_group
+from quorate.core.explain.group import GroupStateExplanation, explain_group
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason
 from quorate.model.resources.workload import Move, Reason
@@ -16,7 +16,7 @@ def test_unknown_reason_code_of_a_newer_version_is_shown_unchanged() -> None:
     assert format_reason(Cluster().view, Reason(code="moon_phase", node=2, detail="full")) == "moon_phase n2  full"
 
 
-def explained(cluster: Cluster, group: str = "g") -> Explanation:
+def explained(cluster: Cluster, group: str = "g") -> GroupStateExplanation:
     return explain_group(cluster.view, group, DecisionTime(1000.0))
 
 

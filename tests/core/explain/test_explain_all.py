@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.core.explain.group import Explanation, explain_group
+from quorate.core.explain.group import GroupStateExplanation, explain_group
 from quorate.core.explain.node import NodeExplanation, explain_node
 from quorate.core.explain.resource import ResourceExplanation, explain_resource
 from quorate.core.view.decision_time import DecisionTime
@@ -32,7 +32,7 @@ def running() -> Cluster:
     return cluster
 
 
-def group(cluster: Cluster) -> Explanation:
+def group(cluster: Cluster) -> GroupStateExplanation:
     return explain_group(cluster.view, "g", NOW)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.explain.group import Explanation, explain_group
+from quorate.core.explain.group import GroupStateExplanation, explain_group
 from quorate.core.explain.node import NodeExplanation, explain_node
 from quorate.core.explain.resource import ResourceExplanation, explain_resource
 from quorate.core.view.decision_time import DecisionTime
@@ -34,7 +34,7 @@ def of_resource(cluster: Cluster) -> ResourceExplanation:
     return explain_resource(cluster.view, cluster.view.resources["r"].record, NOW)
 
 
-def of_group(cluster: Cluster) -> Explanation:
+def of_group(cluster: Cluster) -> GroupStateExplanation:
     return explain_group(cluster.view, "g", NOW)
 
 

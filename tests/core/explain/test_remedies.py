@@ -5,7 +5,7 @@ from __future__ import annotations
 from in_memory.small_views import Cluster
 
 from quorate.core.explain.node import explain_node
-from quorate.core.explain.remedies import steps_to_accept_group, steps_to_bring_node_up
+from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_make_nodes_eligible
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
@@ -86,7 +86,7 @@ def test_steps_are_proposed_for_each_node_that_could_take_the_group_after_them()
     placement_state = PlacementState(cluster.view, 1000.0)
     group = cluster.view.groups["g"].record
     against = rank_nodes(placement_state, group, "move", without=frozenset({1})).against
-    assert steps_to_accept_group(placement_state, group, against) == [
+    assert steps_to_make_nodes_eligible(placement_state, group, against) == [
         "quorate node resume n2",
         "add node n3 to the possible owners of resource disk",
     ]
@@ -97,7 +97,7 @@ def opened(cluster: Cluster) -> list[str]:
     placement_state, group = PlacementState(cluster.view, 1000.0), cluster.view.groups["g"].record
     found = rank_nodes(placement_state, group, "move", without=frozenset({1}))
     assert found.best is None
-    return steps_to_accept_group(placement_state, group, found.against)
+    return steps_to_make_nodes_eligible(placement_state, group, found.against)
 
 
 def test_all_steps_are_proposed_that_one_node_needs_before_it_can_take_a_group() -> None:

@@ -6,7 +6,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.explain.remedies import (
     steps_before_vote_removal,
-    steps_to_get_coordinator,
+    steps_to_restore_coordinator,
     steps_to_restore_votes,
     steps_to_survive_voter_loss,
 )
@@ -76,5 +76,5 @@ def test_another_voter_is_proposed_before_the_vote_of_a_node_is_removed() -> Non
 
 
 def test_start_of_missing_voters_is_proposed_if_there_is_no_coordinator() -> None:
-    assert steps_to_get_coordinator(voting(1, 1, 1, up=(1,)).view, 0.0) == "start nodes n2 and n3"
-    assert steps_to_get_coordinator(voting(1, 1, 1, up=(1, 2)).view, 0.0).startswith("wait up to")
+    assert steps_to_restore_coordinator(voting(1, 1, 1, up=(1,)).view, 0.0) == "start nodes n2 and n3"
+    assert steps_to_restore_coordinator(voting(1, 1, 1, up=(1, 2)).view, 0.0).startswith("wait up to")

@@ -7,8 +7,8 @@ import pytest
 from core.failover.test_replicated_groups import ReplicatedCluster, any_one_of
 from quorate.control.execution.change import ChangeResult
 from quorate.control.groups.adoption import adopt_data, until_data_adopted
-from quorate.core.replication.adoption import Adopt
-from quorate.core.replication.replica import Follow, Rebuild
+from quorate.core.replication.adoption import AdoptData
+from quorate.core.replication.replica import FollowPrimary, RebuildReplica
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent
@@ -42,19 +42,19 @@ class AdoptingCluster(ReplicatedCluster):
     def _obey_order(self, node: int, order: ReplicaOrder) -> None:
         self.waiting.pop(node, None)
         match order.step:
-            case Adopt() if self.problem:
+            case AdoptData() if self.problem:
                 self.replicas[node] = replace(self.replicas[node], problem=self.problem)
-            case Adopt(adoption=adoption):
+            case AdoptData(adoption=adoption):
                 self.replicas[node] = replace(
                     self.replicas[node], adoption=adoption, used_generation=7, position=(1, 10), problem=""
                 )
-            case Rebuild(primary=primary) if self.replicas[primary].in_force is None:
+            case RebuildReplica(primary=primary) if self.replicas[primary].in_force is None:
                 self.waiting[node] = order
-            case Rebuild(adoption=adoption):
+            case RebuildReplica(adoption=adoption):
                 super()._obey_order(node, order)
                 self.replicas[node] = replace(self.replicas[node], adoption=adoption)
                 self.rebuilt.append(node)
-            case Follow(primary=primary):
+            case FollowPrimary(primary=primary):
                 assert self.replicas[node].adoption == self.replicas[primary].adoption
                 super()._obey_order(node, order)
             case _:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.failover.hanging_disk import may_reset_for
+from quorate.core.failover.hanging_disk import may_reset_node
 from quorate.model import keys
 from quorate.model.cluster.membership import WatchdogStatus
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
@@ -41,6 +41,6 @@ def test_node_is_not_reset_in_vain(obstacle: str) -> None:
     made.group()
     made.resource("disk", required_proof="watchdog", possible_owners=(2, 3))
     made.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=5.0))
-    assert may_reset_for(made.view, 3, "g", 0.0)
+    assert may_reset_node(made.view, 3, "g", 0.0)
     OBSTACLES[obstacle](made)
-    assert not may_reset_for(made.view, 3, "g", 0.0)
+    assert not may_reset_node(made.view, 3, "g", 0.0)

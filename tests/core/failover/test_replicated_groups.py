@@ -16,20 +16,28 @@ from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.step_context import CommitRequest, Responded
+from quorate.core.authority.step_context import CommitRequest, ResponseOutcome
 from quorate.core.explain.group import explain_group
-from quorate.core.explain.remedies import steps_to_accept_group
+from quorate.core.explain.remedies import steps_to_make_nodes_eligible
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.replica_reports import REPORT_TIMEOUT_S
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import predict
-from quorate.core.group_run.probation import on_probation
+from quorate.core.group_run.probation import is_on_probation
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
-from quorate.core.replication.adoption import Adopt
-from quorate.core.replication.durability import ActiveSetting, UseSetting
-from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
+from quorate.core.replication.adoption import AdoptData
+from quorate.core.replication.durability import ActiveSyncSetting, ApplySyncSetting
+from quorate.core.replication.replica import (
+    CloseReplica,
+    CreateInitialData,
+    FollowPrimary,
+    OpenReplica,
+    RebuildReplica,
+    ReplicaState,
+    SealReplica,
+)
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -80,7 +88,9 @@ class ReplicatedCluster(SmallCluster):
                 self._obey_order(node, wanted)
             elif isinstance(wanted, CommitRequest) and all(map(self.holds, wanted.guards)):
                 self.commit(wanted.guards, wanted.writes)
-                answered = Responded(self.now, CommitResult(Position(1, self.view.position.revision), succeeded=True))
+                answered = ResponseOutcome(
+                    self.now, CommitResult(Position(1, self.view.position.revision), succeeded=True)
+                )
                 assert isinstance(wanted.purpose, purposes.ReportReplica)
                 group_owner.replicas.on_outcome(wanted.purpose.resource, wanted, answered)
         return busy
@@ -96,7 +106,7 @@ class ReplicatedCluster(SmallCluster):
             record = self.view.replication["r"].record
             position = (record.generation, 1 + sum(state.position[1:]))
             state = replace(state, position=position, number=self.view.assignments["g"].record.number)
-            state = replace(state, in_force=ActiveSetting(setting=record.durability[-1].setting, since=position))
+            state = replace(state, in_force=ActiveSyncSetting(setting=record.durability[-1].setting, since=position))
         elif not online:
             state = replace(state, in_force=None, followers={})
         running = self.replicas.keys() & self._group_owners.keys()
@@ -110,23 +120,23 @@ class ReplicatedCluster(SmallCluster):
     def _obey_order(self, node: int, order: ReplicaOrder) -> None:
         state = self.replicas.get(node, ReplicaState())
         match order.step:
-            case Open():
+            case OpenReplica():
                 state = replace(state, has_data=node in self.has_data)
-            case Close():
+            case CloseReplica():
                 del self.replicas[node]
                 self._group_owners[node].replicas.forget(frozenset({"r"}))
                 return
-            case Create():
+            case CreateInitialData():
                 state = replace(state, data=f"data of {node}", complete=True)
-            case Seal(number=number) | Adopt(number=number):
+            case SealReplica(number=number) | AdoptData(number=number):
                 state = replace(state, number=number)
-            case Follow(primary=primary, number=number) | Rebuild(primary=primary, number=number):
+            case FollowPrimary(primary=primary, number=number) | RebuildReplica(primary=primary, number=number):
                 source = self.replicas[primary]
                 state = replace(state, number=number, data=source.data, position=source.position)
                 state = replace(state, complete=True, is_exact=True, fits=True)
                 self.replicas[primary] = replace(source, followers={**source.followers, node: state.position})
-            case UseSetting(setting=setting):
-                in_force = ActiveSetting(setting=setting, since=state.position)
+            case ApplySyncSetting(setting=setting):
+                in_force = ActiveSyncSetting(setting=setting, since=state.position)
                 state = replace(state, in_force=in_force, order=order.number)
         self.replicas[node] = state
 
@@ -400,7 +410,7 @@ def test_only_the_preferred_nodes_have_a_replica_if_the_number_is_limited() -> N
     assert cluster.replicas.keys() == {1, 2}
     refused = placement_violation(cluster.view, cluster.view.groups["g"].record, 3)
     assert refused == Reason(code="no_replica", node=3, subject="r")
-    (step,) = steps_to_accept_group(PlacementState(cluster.view), cluster.view.groups["g"].record, (refused,))
+    (step,) = steps_to_make_nodes_eligible(PlacementState(cluster.view), cluster.view.groups["g"].record, (refused,))
     assert step.endswith("quorate resource set 'g/r' --standbys NUMBER")
     cluster.down(1)
     cluster.run()
@@ -507,7 +517,7 @@ def test_move_goes_back_although_the_failed_primary_has_begun_a_new_generation()
     class FailsAfterPromotion(ReplicatedCluster):
         @override
         def _obey_order(self, node: int, order: ReplicaOrder) -> None:
-            if self.owner != 3 or isinstance(order.step, Seal):  # nobody can follow it
+            if self.owner != 3 or isinstance(order.step, SealReplica):  # nobody can follow it
                 super()._obey_order(node, order)
             if node == self.owner == 3 and self.view.assignments["g"].record.cause == "returned":
                 self.replicas[3] = replace(self.replicas[3], position=(2, 1))
@@ -786,7 +796,9 @@ def test_explanation_says_why_the_first_data_cannot_be_created() -> None:
     class WithoutDirectory(ReplicatedCluster):
         @override
         def _obey_order(self, node: int, order: ReplicaOrder) -> None:
-            self.replicas[node] = ReplicaState(problem="no such folder" if isinstance(order.step, Create) else "")
+            self.replicas[node] = ReplicaState(
+                problem="no such folder" if isinstance(order.step, CreateInitialData) else ""
+            )
 
     cluster = WithoutDirectory()
     cluster.run()
@@ -877,7 +889,7 @@ def test_tried_change_of_a_running_database_does_not_forbid_its_failover(is_trie
     cluster.run()
     cluster.change(properties={"access": "new"})
     cluster.run()
-    assert on_probation(cluster.view, cluster.view.resources["r"].record) != is_tried
+    assert is_on_probation(cluster.view, cluster.view.resources["r"].record) != is_tried
 
 
 def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
@@ -966,4 +978,4 @@ def test_replica_whose_new_copy_is_lost_at_once_gets_another_one() -> None:
         return [type(one.step) for one in wanted if isinstance(one, ReplicaOrder)]
 
     lost = replace(whole, complete=False, fits=False)
-    assert [steps_after(lost), steps_after(lost), steps_after(whole, lost)] == [[Rebuild], [], [Rebuild]]
+    assert [steps_after(lost), steps_after(lost), steps_after(whole, lost)] == [[RebuildReplica], [], [RebuildReplica]]

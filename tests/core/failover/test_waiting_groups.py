@@ -6,9 +6,9 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.failover.batch import decide_batch
-from quorate.core.failover.cold_start import forming_record
+from quorate.core.failover.cold_start import build_formation_record
 from quorate.core.failover.decision import NO_CHANGE
-from quorate.core.failover.failback import in_window
+from quorate.core.failover.failback import is_in_failback_window
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
@@ -166,11 +166,13 @@ def test_group_with_priority_0_changes_its_owner_and_starts_only_on_request() ->
 def test_coordinator_records_awaited_nodes_after_forming_but_not_after_a_takeover() -> None:
     cluster = owned(1)
     cluster.member(2, up=False)
-    assert forming_record(cluster.view, 1, 5.0) is None  # the node's own record is older than its term as coordinator
+    assert (
+        build_formation_record(cluster.view, 1, 5.0) is None
+    )  # the node's own record is older than its term as coordinator
     coordinator, me = cluster.view.authority.coordinator, cluster.view.authority.members[1]
     assert coordinator is not None
     cluster.view.authority.coordinator = type(coordinator)(coordinator.record, me.revision)
-    assert forming_record(cluster.view, 1, 5.0) == FormingRecord(epoch=1, at_s=5.0, expected_nodes=(3,))
+    assert build_formation_record(cluster.view, 1, 5.0) == FormingRecord(epoch=1, at_s=5.0, expected_nodes=(3,))
 
 
 def test_groups_do_not_wait_for_a_node_that_was_stopped_before_the_power_failed() -> None:
@@ -180,11 +182,11 @@ def test_groups_do_not_wait_for_a_node_that_was_stopped_before_the_power_failed(
     coordinator, me = cluster.view.authority.coordinator, cluster.view.authority.members[1]
     assert coordinator is not None
     cluster.view.authority.coordinator = type(coordinator)(coordinator.record, me.revision)
-    found = forming_record(cluster.view, 1, 5.0)
+    found = build_formation_record(cluster.view, 1, 5.0)
     assert found is not None
     assert found.expected_nodes == (3,)
     cluster.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released"))
-    found = forming_record(cluster.view, 1, 5.0)
+    found = build_formation_record(cluster.view, 1, 5.0)
     assert found is not None
     assert found.expected_nodes == (2, 3), "the whole cluster was stopped"
 
@@ -281,7 +283,7 @@ def test_room_made_for_a_group_is_not_taken_by_a_group_of_lower_priority() -> No
 def test_failback_window_may_pass_midnight_and_needs_both_a_start_and_an_end(
     start: int, end: int, hours: object
 ) -> None:
-    assert [hour for hour in range(24) if in_window(start, end, hour)] == sorted(hours)  # type: ignore[call-overload]
+    assert [hour for hour in range(24) if is_in_failback_window(start, end, hour)] == sorted(hours)  # type: ignore[call-overload]
 
 
 @pytest.mark.conformance("FB-05")

@@ -6,13 +6,13 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.explain.group import explain_group
-from quorate.core.fencing.available_proof import nodes_without_automatic_proof
+from quorate.core.fencing.available_proof import nodes_needing_manual_fencing
 from quorate.core.fencing.required_proof import (
-    MissingProof,
-    groups_waiting_for_proof,
-    missing_proof,
-    proof_satisfies,
-    required_level,
+    FencingShortfall,
+    fencing_shortfall,
+    groups_awaiting_fencing,
+    meets_proof_level,
+    required_proof_level,
 )
 from quorate.core.fencing.targets import FenceTarget, fence_targets, fencing_transaction, is_still_target
 from quorate.core.view.decision_time import DecisionTime
@@ -39,29 +39,29 @@ def lost(proof: Proof = "lease_over", level: ProofLevel = "fenced") -> Cluster:
 @pytest.mark.parametrize("level", PROOF_LEVELS)
 @pytest.mark.parametrize("proof", ["released", "ended", "fenced", "confirmed"])
 def test_group_fails_over_if_its_node_confirmed_its_end_or_is_confirmed_off(proof: Proof, level: ProofLevel) -> None:
-    assert proof_satisfies(proof, level)
+    assert meets_proof_level(proof, level)
     assert lost(proof, level).carry_out().owner == 1
 
 
 @pytest.mark.parametrize("level", ["watchdog", "fenced"])
 @pytest.mark.parametrize("proof", ["lease_over", ""])
 def test_group_that_requires_more_than_an_expired_lease_waits_for_a_proof(proof: Proof, level: ProofLevel) -> None:
-    assert proof_satisfies(proof, "lease")
+    assert meets_proof_level(proof, "lease")
     cluster = lost(proof, level)
     assert cluster.decide() is None
-    assert missing_proof(cluster.view, "g") == MissingProof(3, proof, level)
-    assert groups_waiting_for_proof(cluster.view, 3) == ("g",)
+    assert fencing_shortfall(cluster.view, "g") == FencingShortfall(3, proof, level)
+    assert groups_awaiting_fencing(cluster.view, 3) == ("g",)
     assert lost(proof, "lease").carry_out().owner == 1
 
 
 def test_strictest_required_proof_of_a_group_and_its_resources_counts() -> None:
     cluster = lost(level="lease")
-    assert required_level(cluster.view, "g") == "lease"
+    assert required_proof_level(cluster.view, "g") == "lease"
     cluster.resource("disk", required_proof="watchdog")
-    assert required_level(cluster.view, "g") == "watchdog"
+    assert required_proof_level(cluster.view, "g") == "watchdog"
     assert cluster.decide() is None
     cluster.group(required_proof="fenced")
-    assert required_level(cluster.view, "g") == "fenced"
+    assert required_proof_level(cluster.view, "g") == "fenced"
 
 
 def test_resource_type_that_uses_mounts_requires_a_watchdog_proof() -> None:
@@ -88,11 +88,11 @@ def test_explanation_names_the_missing_proof_and_the_command_that_helps() -> Non
 
 def test_nodes_that_cannot_give_the_required_proof_are_known_before_a_failure() -> None:
     cluster = lost("released")
-    assert nodes_without_automatic_proof(cluster.view, "g") == (1, 2, 3)
+    assert nodes_needing_manual_fencing(cluster.view, "g") == (1, 2, 3)
     cluster.resource("r2", possible_owners=(1, 3))
     cluster.put(keys.SPEC_FENCE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
-    assert nodes_without_automatic_proof(cluster.view, "g") == (1,)
-    assert nodes_without_automatic_proof(lost(level="lease").view, "g") == ()
+    assert nodes_needing_manual_fencing(cluster.view, "g") == (1,)
+    assert nodes_needing_manual_fencing(lost(level="lease").view, "g") == ()
 
 
 def test_fence_device_without_its_password_cannot_give_a_proof() -> None:
@@ -100,9 +100,9 @@ def test_fence_device_without_its_password_cannot_give_a_proof() -> None:
     cluster.put(keys.MEMBER + "3", MemberRecord(node=3, state="up", incarnation="3.a"))
     device = FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}, secrets={"password": Secret(sealed=b"x")})
     cluster.put(keys.SPEC_FENCE + "pdu", device)
-    assert 3 not in nodes_without_automatic_proof(cluster.view, "g")
+    assert 3 not in nodes_needing_manual_fencing(cluster.view, "g")
     cluster.put(keys.SPEC_FENCE + "pdu", replace(device, secrets={"password": Secret()}))
-    assert 3 in nodes_without_automatic_proof(cluster.view, "g")
+    assert 3 in nodes_needing_manual_fencing(cluster.view, "g")
 
 
 def test_lost_node_is_fenced_if_a_group_waits_for_it_unless_it_asks_to_return() -> None:

@@ -9,8 +9,8 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.authority.timings import CLOCK_RATE_BOUND
-from quorate.core.fencing.available_proof import nodes_without_automatic_proof
+from quorate.core.authority.timings import MAX_CLOCK_DRIFT
+from quorate.core.fencing.available_proof import nodes_needing_manual_fencing
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord, WatchdogStatus
@@ -18,7 +18,7 @@ from quorate.model.records import Put
 from quorate.model.resources.proofs import ProofLevel
 
 W = 5.0
-WAIT = W * (1 + CLOCK_RATE_BOUND) / (1 - CLOCK_RATE_BOUND)
+WAIT = W * (1 + MAX_CLOCK_DRIFT) / (1 - MAX_CLOCK_DRIFT)
 
 
 def lost(level: ProofLevel = "watchdog", life: str = "3.a") -> Cluster:
@@ -67,8 +67,8 @@ def test_watchdog_proves_nothing_for_other_proof_levels_or_another_incarnation(l
 
 
 def test_node_that_is_down_is_not_reported_as_one_without_a_watchdog() -> None:
-    assert 3 not in nodes_without_automatic_proof(lost().view, "g")
-    assert 3 in nodes_without_automatic_proof(lost(life="3.former").view, "g")
+    assert 3 not in nodes_needing_manual_fencing(lost().view, "g")
+    assert 3 in nodes_needing_manual_fencing(lost(life="3.former").view, "g")
 
 
 def test_armed_watchdog_can_give_the_proof_watchdog_but_not_fenced() -> None:
@@ -76,6 +76,6 @@ def test_armed_watchdog_can_give_the_proof_watchdog_but_not_fenced() -> None:
     cluster.group(required_proof="watchdog")
     cluster.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=W))
     cluster.put(keys.status(2, "watchdog"), WatchdogStatus(incarnation="2.former", timeout_s=W))
-    assert nodes_without_automatic_proof(cluster.view, "g") == (1, 2)
+    assert nodes_needing_manual_fencing(cluster.view, "g") == (1, 2)
     cluster.group(required_proof="fenced")
-    assert nodes_without_automatic_proof(cluster.view, "g") == (1, 2, 3)
+    assert nodes_needing_manual_fencing(cluster.view, "g") == (1, 2, 3)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.core.group_run import GroupRun
-from quorate.core.group_run.durations import Durations, interruption_ms, last_durations
+from quorate.core.group_run import GroupController
+from quorate.core.group_run.durations import StartStopDurations, estimate_downtime_ms, last_durations
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupStatus, ResourceSpec, ResourceStatus
 
 DISK = ResourceSpec(id="disk", name="disk", type="t", group="g")
@@ -14,7 +14,7 @@ SERVICE = ResourceSpec(id="service", name="service", type="t", group="g", depend
 MEMBERS = {spec.id: spec for spec in (DISK, ADDRESS, SERVICE)}
 
 
-def step(run: GroupRun, now: float, *, online: bool = True) -> GroupStatus:
+def step(run: GroupController, now: float, *, online: bool = True) -> GroupStatus:
     assignment = Assignment(group="g", owner=1, incarnation="1.a", number=1)
     intent = GroupIntent(persistent_state=online)
     return run.step(now, assignment, {"disk": DISK}, intent, may_start=True, paused=False)[1]
@@ -25,7 +25,7 @@ def durations(status: GroupStatus) -> tuple[int, int]:
 
 
 def test_owner_reports_how_long_the_last_start_and_the_last_stop_took() -> None:
-    run = GroupRun("g")
+    run = GroupController("g")
     step(run, 100.0)
     run.record_state("disk", "starting", "")
     assert durations(step(run, 100.2)) == (0, 0)
@@ -37,8 +37,8 @@ def test_owner_reports_how_long_the_last_start_and_the_last_stop_took() -> None:
 
 
 def test_failures_do_not_count_as_starts_or_stops() -> None:
-    run = GroupRun("g")
-    run.inherit_durations({"disk": Durations(1500, 250)})
+    run = GroupController("g")
+    run.inherit_durations({"disk": StartStopDurations(1500, 250)})
     step(run, 100.0)
     run.record_state("disk", "failed", "it crashed")
     assert durations(step(run, 107.0)) == (1500, 250)
@@ -56,20 +56,24 @@ def test_next_owner_takes_over_the_newest_durations() -> None:
         cluster.assigned(owner, number=owner)
         status = ResourceStatus(state="offline", start_ms=start_ms, stop_ms=start_ms, changed_at_s=changed_at_s)
         cluster.status(resources={"disk": status, "deleted": status})
-    assert last_durations(cluster.view, "g") == {"disk": Durations(700, 700)}
+    assert last_durations(cluster.view, "g") == {"disk": StartStopDurations(700, 700)}
 
 
 def test_group_is_away_for_its_longest_chain_of_dependencies() -> None:
-    known = {"disk": Durations(4000, 1000), "address": Durations(10, 20), "service": Durations(2000, 300)}
+    known = {
+        "disk": StartStopDurations(4000, 1000),
+        "address": StartStopDurations(10, 20),
+        "service": StartStopDurations(2000, 300),
+    }
     stops, starts = ("service", "disk", "address"), ("disk", "address", "service")
-    assert interruption_ms(MEMBERS, known, stops, starts) == (300 + 1000) + (4000 + 2000)
-    assert interruption_ms(MEMBERS, known, ("service",), ("service",)) == 300 + 2000
+    assert estimate_downtime_ms(MEMBERS, known, stops, starts) == (300 + 1000) + (4000 + 2000)
+    assert estimate_downtime_ms(MEMBERS, known, ("service",), ("service",)) == 300 + 2000
 
 
 def test_interruption_is_not_known_if_a_duration_is_missing_or_a_resource_moves_while_it_runs() -> None:
-    known = {"disk": Durations(4000, 1000), "address": Durations(10, 20)}
-    assert interruption_ms(MEMBERS, known, ("disk",), ("disk", "service")) == 0
-    assert interruption_ms(MEMBERS, known | {"disk": Durations(4000, 0)}, ("disk",), ("disk",)) == 0
-    assert interruption_ms(MEMBERS, known, (), ("disk",)) == 0
+    known = {"disk": StartStopDurations(4000, 1000), "address": StartStopDurations(10, 20)}
+    assert estimate_downtime_ms(MEMBERS, known, ("disk",), ("disk", "service")) == 0
+    assert estimate_downtime_ms(MEMBERS, known | {"disk": StartStopDurations(4000, 0)}, ("disk",), ("disk",)) == 0
+    assert estimate_downtime_ms(MEMBERS, known, (), ("disk",)) == 0
     machine = ResourceSpec(id="disk", name="disk", type="t", group="g", properties={"migrate_to": "x"})
-    assert interruption_ms({"disk": machine}, known, ("disk",), ("disk",)) == 0
+    assert estimate_downtime_ms({"disk": machine}, known, ("disk",), ("disk",)) == 0

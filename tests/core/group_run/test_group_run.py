@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.execution.group_state import state_of_group
-from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, TakeOffline, UpdateSpec
+from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupController, TakeOffline, UpdateSpec
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.model import keys
 from quorate.model.base import replace
@@ -30,7 +30,7 @@ class Host:
     """A resource host that carries out commands at once. `told` lists its commands."""
 
     def __init__(self, *specs: ResourceSpec, intent: GroupIntent = ONLINE) -> None:
-        self.run = GroupRun("g")
+        self.run = GroupController("g")
         self.members = {s.id: s for s in specs}
         self.intent = intent
         self.now = 100.0
@@ -338,7 +338,7 @@ def test_group_is_not_reported_as_stopped_if_its_resource_host_is_unreachable() 
 
 def test_resource_is_neither_started_nor_stopped_before_its_host_has_reported() -> None:
     """If a new service took silence for *stopped*, a second node would start the group."""
-    run, now = GroupRun("g"), 100.0
+    run, now = GroupController("g"), 100.0
     members = {"a": spec("a"), "b": spec("b")}
     assignment = Assignment(group="g", owner=1, incarnation="1.a", number=1)
 

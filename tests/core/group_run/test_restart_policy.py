@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from quorate.core.group_run.restart_policy import (
     RestartCounts,
-    after_online,
-    after_start,
+    counts_after_online,
+    counts_after_restart,
     requires_failover,
     restart_delay_s,
     update_counts,
@@ -58,9 +58,9 @@ def test_resource_never_restarts_more_often_than_its_threshold_allows(
         window = [at for at in decided if period_ms == 0 or now - at < period_ms / 1000]
         assert len(window) <= threshold
         if counts.restart_at is not None and now >= counts.restart_at and not paused:
-            counts = after_start(counts, now)
+            counts = counts_after_restart(counts, now)
             if works:
-                counts = after_online(counts)
+                counts = counts_after_online(counts)
     if action != 2:
         assert not requires_failover(counts, rules, "failed")
 
@@ -103,7 +103,7 @@ def test_transient_failures_use_up_no_restart_unless_restarts_are_forbidden() ->
     for now in range(0, 120, 10):
         counts = update_counts(counts, spec(), "failed", now, paused=False, is_transient=True)
         assert (counts.restart_at, counts.restarts) == (now, ())
-        counts = after_online(after_start(counts, now))
+        counts = counts_after_online(counts_after_restart(counts, now))
     rules = spec(restart_threshold=0)
     assert requires_failover(
         update_counts(counts, rules, "failed", 200.0, paused=False, is_transient=True), rules, "failed"
@@ -113,8 +113,8 @@ def test_transient_failures_use_up_no_restart_unless_restarts_are_forbidden() ->
 def test_group_leaves_a_node_on_which_transient_failures_never_end() -> None:
     counts = RestartCounts()
     for now in range(0, 230, 10):
-        counts = after_online(
-            after_start(update_counts(counts, spec(), "failed", now, paused=False, is_transient=True), now)
+        counts = counts_after_online(
+            counts_after_restart(update_counts(counts, spec(), "failed", now, paused=False, is_transient=True), now)
         )
     assert requires_failover(
         update_counts(counts, spec(), "failed", 230.0, paused=False, is_transient=True), spec(), "failed"

@@ -8,7 +8,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.group_run.start_order import StartOrder, StartWait
-from quorate.core.view.decision_time import FutureTimes
+from quorate.core.view.decision_time import FutureTimestampTracker
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
@@ -170,7 +170,7 @@ def test_core_group_never_waits_and_no_group_waits_for_it() -> None:
     ],
 )
 def test_wait_keeps_its_length_if_the_clock_of_the_owner_is_an_hour_behind(spec: dict[str, Any], length_s: int) -> None:
-    cluster, met = Cluster(2), FutureTimes()
+    cluster, met = Cluster(2), FutureTimestampTracker()
     to_start("slow", cluster, 4600.0)
     to_start("ready", cluster, 4600.0)
     cluster.status("ready", changed_at_s=4599.0)

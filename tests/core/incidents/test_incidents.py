@@ -10,8 +10,8 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import PROFILES
 from quorate.core.incidents.open_incident import MAX_DETAILED_GROUPS
-from quorate.core.incidents.recorder import MAX_OPEN_S, REPORT_WAIT_S, IncidentRecorder
-from quorate.core.incidents.timeline import SETTLED_AFTER_S
+from quorate.core.incidents.recorder import MAX_INCIDENT_DURATION_S, RELATED_FAILURE_WAIT_S, IncidentRecorder
+from quorate.core.incidents.timeline import FINAL_OUTCOME_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.lapses import LapsesStatus, Resumption
@@ -123,7 +123,7 @@ def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wr
     seen.see(10.0, [keys.member(2)])
     seen.decided("g", 10.5)
     seen.said("g", 11.0)
-    seen.see(10.0 + REPORT_WAIT_S, [])  # other nodes could have had the same trouble
+    seen.see(10.0 + RELATED_FAILURE_WAIT_S, [])  # other nodes could have had the same trouble
     assert 3000 <= seen.one().duration_ms <= 3000 + (1000 * timings.takeover_bound_s + 1 if asked else 0)
 
 
@@ -274,7 +274,7 @@ def test_incident_names_the_group_of_a_resource_whose_name_another_group_has_too
     seen.cluster.group("other")
     seen.cluster.put(keys.SPEC_RESOURCE + "twin", ResourceSpec(id="twin", name="r", group="other", type="t"))
     seen.said("g", 1.0, states=state, gives_up=GIVES_UP)
-    seen.see(1.0 + MAX_OPEN_S, [])
+    seen.see(1.0 + MAX_INCIDENT_DURATION_S, [])
     assert seen.one().sentence.startswith("resource g/r failed on node n2")
     assert "resource g/r" in seen.one().timeline[0].what
 
@@ -284,7 +284,7 @@ def test_successful_restart_is_not_part_of_a_later_incident() -> None:
     seen.said("g", 1.0, states="failed")
     seen.said("g", 2.0)
     seen.said("g", 9.0, states="failed", gives_up=GIVES_UP)
-    seen.see(9.0 + SETTLED_AFTER_S, [])
+    seen.see(9.0 + FINAL_OUTCOME_DELAY_S, [])
     assert seen.one().durations.detect_ms == 0  # the earlier failure was repaired, so it does not count
 
 
@@ -294,9 +294,9 @@ def test_incident_ends_as_failed_if_no_node_can_bring_the_group_online() -> None
     seen.see(0.5, [keys.member(1)])
     seen.book.ended.clear()
     seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
-    seen.see(1.0 + SETTLED_AFTER_S - 0.1, [])
+    seen.see(1.0 + FINAL_OUTCOME_DELAY_S - 0.1, [])
     assert seen.book.in_progress
-    seen.see(1.0 + SETTLED_AFTER_S, [])
+    seen.see(1.0 + FINAL_OUTCOME_DELAY_S, [])
     assert (seen.one().groups[0].outcome, seen.one().groups[0].owner) == ("failed", 2)
     assert "group g stayed down" in seen.one().sentence
 
@@ -304,21 +304,21 @@ def test_incident_ends_as_failed_if_no_node_can_bring_the_group_online() -> None
 def test_group_that_stays_failed_causes_only_one_incident() -> None:
     seen = Watched(nodes=2, failover_threshold=0)
     seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
-    seen.see(1.0 + SETTLED_AFTER_S, [])
+    seen.see(1.0 + FINAL_OUTCOME_DELAY_S, [])
     first = seen.one()
     seen.said("g", 20.0, states="failed", gives_up=GIVES_UP)
-    seen.see(20.0 + SETTLED_AFTER_S, [])
+    seen.see(20.0 + FINAL_OUTCOME_DELAY_S, [])
     assert seen.one() == first
     seen.said("g", 30.0)
     seen.said("g", 40.0, states="failed", gives_up=GIVES_UP)
-    seen.see(40.0 + SETTLED_AFTER_S, [])
+    seen.see(40.0 + FINAL_OUTCOME_DELAY_S, [])
     assert len(seen.book.ended) == 2
 
 
 def test_late_retry_that_fails_is_no_new_incident() -> None:
     seen = Watched(nodes=2, failover_threshold=0)
     seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
-    seen.see(1.0 + SETTLED_AFTER_S, [])
+    seen.see(1.0 + FINAL_OUTCOME_DELAY_S, [])
     seen.said("g", 31.0, states="starting")
     place = (seen.cluster.view.assignments["g"].record.owner, "g")
     known = seen.cluster.view.facts[place]
@@ -348,7 +348,7 @@ def test_groups_that_fail_in_one_transaction_are_separate_incidents() -> None:
         seen.cluster.view.facts[place] = Versioned(known.record, both)
     changed = [keys.status_group(2, group) for group in seen.groups]
     seen.see(1.0, changed)
-    seen.see(1.0 + SETTLED_AFTER_S, [])
+    seen.see(1.0 + FINAL_OUTCOME_DELAY_S, [])
     assert list(seen.book.ended) == [str(both), f"{both}.2"]
     assert sorted(seen.book.ended, key=incident_sort_key) == list(seen.book.ended)
     assert [incident.groups[0].name for incident in seen.book.ended.values()] == seen.groups
@@ -359,7 +359,7 @@ def test_incident_gives_the_reason_if_a_group_has_to_wait() -> None:
     seen.down(2, 1.0)
     seen.decided("g", 1.1)
     assert seen.book.in_progress  # the group may start soon: other groups may be making room for it
-    seen.see(1.1 + SETTLED_AFTER_S, [])
+    seen.see(1.1 + FINAL_OUTCOME_DELAY_S, [])
     (group,) = seen.one().groups
     assert (group.outcome, seen.one().durations.start_ms, seen.one().duration_ms) == ("on_hold", 0, 100)
     assert "the priority was 0" in group.why
@@ -383,7 +383,7 @@ def test_incident_includes_a_preempted_group_and_ignores_a_short_hold() -> None:
     seen.said("g", 1.2, states="offline", stopped=True)
     seen.decided("g", 1.3)
     seen.said("g", 2.0)
-    seen.see(1.1 + SETTLED_AFTER_S, [])
+    seen.see(1.1 + FINAL_OUTCOME_DELAY_S, [])
     assert {(one.name, one.outcome) for one in seen.one().groups} == {("g", "online"), ("low", "on_hold")}
 
 
@@ -429,7 +429,7 @@ def test_incident_with_many_groups_counts_all_and_lists_the_first_and_the_last()
 def test_incident_that_does_not_end_is_closed_after_a_time_limit() -> None:
     seen = Watched(required_proof="fenced")
     seen.down(2, 1.0)
-    seen.see(1.0 + MAX_OPEN_S, [])
+    seen.see(1.0 + MAX_INCIDENT_DURATION_S, [])
     assert seen.one().groups[0].outcome == "not_finished"
 
 

@@ -6,7 +6,12 @@ from collections.abc import Iterable
 
 from in_memory.small_views import Cluster
 
-from quorate.core.incidents.planned_moves import GROUPS_KEPT, QUIET_S, MoveRecorder, moves_sentence
+from quorate.core.incidents.planned_moves import (
+    MAX_GROUPS_PER_RECORD,
+    MOVE_QUIET_PERIOD_S,
+    MoveRecorder,
+    describe_moves,
+)
 from quorate.model import keys
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.workload import Move
@@ -69,22 +74,22 @@ def test_record_of_a_move_names_its_request_and_says_how_long_the_group_was_away
     seen.move("web", 10.0, 2.5)
     assert seen.recorder.in_progress
     assert not seen.ended(12.6), "more groups could follow"
-    made = seen.ended(12.5 + QUIET_S)
+    made = seen.ended(12.5 + MOVE_QUIET_PERIOD_S)
     assert {revision: lines(moves) for revision, moves in made.items()} == {request: [("web", 1, 2, "online", 2500)]}
-    assert moves_sentence(seen.cluster.view, made[request]) == "group web moved from n1 to n2 in 2.5 s"
+    assert describe_moves(seen.cluster.view, made[request]) == "group web moved from n1 to n2 in 2.5 s"
     assert not seen.recorder.in_progress
 
 
 def test_drain_of_many_groups_makes_one_record_of_limited_size() -> None:
-    names = [f"g{number:03}" for number in range(GROUPS_KEPT + 5)]
+    names = [f"g{number:03}" for number in range(MAX_GROUPS_PER_RECORD + 5)]
     seen = Watched(*names)
     request = seen.drain()
     for number, group in enumerate(names):
         seen.move(group, 10.0 + number, 0.5 + number / 100)
     ((revision, moves),) = seen.ended(200.0).items()
-    assert (revision, len(moves.groups), moves.more_groups) == (request, GROUPS_KEPT, 5)
+    assert (revision, len(moves.groups), moves.more_groups) == (request, MAX_GROUPS_PER_RECORD, 5)
     assert moves.groups[0].name == names[-1], "the longest interruption comes first"
-    sentence = moves_sentence(seen.cluster.view, moves)
+    sentence = describe_moves(seen.cluster.view, moves)
     assert sentence.startswith(f"{len(names)} groups moved from n1 to ")
     assert sentence.endswith("each within 1.5 s")
 
@@ -127,7 +132,7 @@ def test_sentence_about_moves_names_the_groups_that_are_not_online() -> None:
         return MovedGroup(id=name, name=name, former=1, owner=owner, outcome=outcome, duration_ms=900)  # type: ignore[arg-type]
 
     def sentence(groups: Iterable[MovedGroup]) -> str:
-        return moves_sentence(Cluster().view, PlannedMoves(revision=1, groups=tuple(groups)))
+        return describe_moves(Cluster().view, PlannedMoves(revision=1, groups=tuple(groups)))
 
     assert sentence([moved("a", "on_hold", 2), moved("b", "online", 2)]) == (
         "group b moved from n1 to n2 in 0.90 s; on hold: a"

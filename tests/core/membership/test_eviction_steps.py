@@ -10,15 +10,15 @@ from quorate.control.nodes.properties import vote_removal_problems
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
 from quorate.core.membership.eviction_steps import (
     EvictionCommit,
     EvictionWait,
-    may_leave,
+    is_ready_for_eviction,
     next_eviction_step,
     pinned_resources,
-    vote_obstacle,
+    vote_removal_obstacle,
 )
 from quorate.core.quorum.light_witness_view import is_evicted_and_down
 from quorate.model import keys
@@ -182,7 +182,7 @@ def test_vote_can_be_removed_only_if_the_other_voters_keep_a_majority(
     cluster = Cluster(nodes)
     for node in down:
         cluster.member(node, up=False)
-    assert (vote_obstacle(cluster.view, evicted) == "") is allowed
+    assert (vote_removal_obstacle(cluster.view, evicted) == "") is allowed
 
 
 @pytest.mark.parametrize(
@@ -200,9 +200,9 @@ def test_vote_can_be_removed_only_if_the_others_have_a_majority_with_a_pending_v
     cluster.member(nodes + 1)
     for node in down:
         cluster.member(node, up=False)
-    assert vote_obstacle(cluster.view, 3) == ""
+    assert vote_removal_obstacle(cluster.view, 3) == ""
     voting(cluster, nodes + 1, 0, pending=True)
-    assert (vote_obstacle(cluster.view, 3) == "") is with_pending
+    assert (vote_removal_obstacle(cluster.view, 3) == "") is with_pending
 
 
 @pytest.mark.parametrize(("opened", "allowed"), [(True, True), (False, False)])
@@ -217,17 +217,17 @@ def test_one_of_two_nodes_can_be_evicted_only_if_the_light_witness_lets_the_othe
             incarnation=incarnation, reached=True, record_opened=opened, problem="" if opened else "older"
         )
         cluster.put(keys.status(node, "quorum"), status)
-    assert (vote_obstacle(cluster.view, 2) == "") is allowed
+    assert (vote_removal_obstacle(cluster.view, 2) == "") is allowed
 
 
 def test_a_node_that_is_up_counts_as_up_while_its_vote_is_pending() -> None:
     cluster = Cluster(2)
     voting(cluster, 3, 0, pending=True)
     cluster.member(3)
-    assert vote_obstacle(cluster.view, 2) == ""
+    assert vote_removal_obstacle(cluster.view, 2) == ""
     assert vote_removal_problems(cluster.view, cluster.view.nodes[2].record) == []
     cluster.member(3, up=False)
-    assert vote_obstacle(cluster.view, 2)
+    assert vote_removal_obstacle(cluster.view, 2)
     assert vote_removal_problems(cluster.view, cluster.view.nodes[2].record)[0].code == "store_would_lose_majority"
 
 
@@ -235,14 +235,14 @@ def test_evicted_node_leaves_when_it_owns_no_group_or_the_eviction_is_forced() -
     cluster = Cluster()
     cluster.group()
     cluster.assigned(3)
-    assert not may_leave(cluster.view, 3)
+    assert not is_ready_for_eviction(cluster.view, 3)
     asked(cluster)
-    assert not may_leave(cluster.view, 3)
+    assert not is_ready_for_eviction(cluster.view, 3)
     asked(cluster, force=True)
-    assert may_leave(cluster.view, 3)
+    assert is_ready_for_eviction(cluster.view, 3)
     asked(cluster)
     cluster.assigned(1, number=2)
-    assert may_leave(cluster.view, 3)
+    assert is_ready_for_eviction(cluster.view, 3)
 
 
 def test_groups_leave_a_node_that_is_being_evicted_although_they_prefer_it() -> None:
@@ -269,7 +269,7 @@ def test_node_that_is_being_evicted_is_not_admitted() -> None:
 
 
 def started(cluster: Cluster, node: int, heard: tuple[Heard, ...] = ()) -> tuple[Membership, Report]:
-    membership = Membership(node, FAST, boot_id="boot", new_incarnation=lambda: f"{node}.z", now=0.0)
+    membership = Membership(node, FAST_TIMINGS, boot_id="boot", new_incarnation=lambda: f"{node}.z", now=0.0)
     membership.can_host = True
     report = Report(
         serial=0, now=0.0, incarnation="", lease_until=0.0, ended="", released_epoch=0, acting=False, heard=heard,
@@ -302,7 +302,7 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
     peer = Heard(Peer(3, "3.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
     other = Heard(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, heard=(1,), mutual=(1, 3))
-    membership = Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
+    membership = Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
     order = Order(serial=1, incarnation="1.a", up=True, epoch=1, coordinator=1)
     asked_for = []
     for now in (0.0, 0.01, 0.02, 0.03):
@@ -313,7 +313,7 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
         membership.adopt(report)
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order
-        asked_for += [request for request in made.requests if request.purpose == purposes.Admit(3)]
+        asked_for += [request for request in made.requests if request.purpose == purposes.AdmitNode(3)]
     assert asked_for
     listing = Unchanged(f"{keys.SPEC_NODE}3", cluster.view.nodes[3].revision)
     assert all(listing in getattr(request, "guards", ()) for request in asked_for)

@@ -6,7 +6,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.explain.group import explain_group
 from quorate.core.fencing.targets import fence_targets
-from quorate.core.membership.expulsion_limit import expulsion_budget, left
+from quorate.core.membership.expulsion_limit import expulsion_budget, remaining_expulsions
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
@@ -57,18 +57,18 @@ def count(cluster: Cluster, wall_s: float) -> None:
 
 def test_lost_node_counts_against_the_expulsion_limit_until_the_period_is_over() -> None:
     cluster = made()
-    assert left(cluster.view, 1000.0) == 2
+    assert remaining_expulsions(cluster.view, 1000.0) == 2
     lose(cluster, 5)
-    assert left(cluster.view, 1000.0) == 1, "declared, and written by nobody yet"
+    assert remaining_expulsions(cluster.view, 1000.0) == 1, "declared, and written by nobody yet"
     count(cluster, 1000.0)
-    assert left(cluster.view, 1000.0) == 1
+    assert remaining_expulsions(cluster.view, 1000.0) == 1
     lose(cluster, 4, "ended")
     count(cluster, 1100.0)
     found = expulsion_budget(cluster.view, 1599.0)
     assert found is not None
-    assert (found.left, found.used, found.until_s) == (0, 2, 1600.0)
-    assert left(cluster.view, 1601.0) == 1
-    assert left(cluster.view, 1701.0) == 2
+    assert (found.remaining_expulsions, found.used, found.until_s) == (0, 2, 1600.0)
+    assert remaining_expulsions(cluster.view, 1601.0) == 1
+    assert remaining_expulsions(cluster.view, 1701.0) == 2
 
 
 def test_clean_stop_or_absent_node_that_is_back_does_not_count_as_an_expulsion() -> None:
@@ -76,12 +76,12 @@ def test_clean_stop_or_absent_node_that_is_back_does_not_count_as_an_expulsion()
     lose(cluster, 5, "released")
     cluster.put(keys.join(4), JoinRequest(node=4, incarnation="4.b"))
     lose(cluster, 4)
-    assert left(cluster.view, 1000.0) == 2
+    assert remaining_expulsions(cluster.view, 1000.0) == 2
     count(cluster, 1000.0)
-    assert left(cluster.view, 1000.0) == 2
+    assert remaining_expulsions(cluster.view, 1000.0) == 2
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
     lose(cluster, 3, "ended")  # the node ended itself and is back at once: this counts
-    assert left(cluster.view, 1000.0) == 1
+    assert remaining_expulsions(cluster.view, 1000.0) == 1
 
 
 def test_operator_can_reset_the_expulsion_limit_and_0_means_no_limit() -> None:
@@ -89,11 +89,11 @@ def test_operator_can_reset_the_expulsion_limit_and_0_means_no_limit() -> None:
     for node in (4, 5):
         lose(cluster, node)
     count(cluster, 1000.0)
-    assert left(cluster.view, 1001.0) == 0
+    assert remaining_expulsions(cluster.view, 1001.0) == 0
     released(cluster, 1002.0)
-    assert left(cluster.view, 1003.0) == 2
+    assert remaining_expulsions(cluster.view, 1003.0) == 2
     released(cluster, 0.0, limit=0)
-    assert left(cluster.view, 1003.0) is None
+    assert remaining_expulsions(cluster.view, 1003.0) is None
 
 
 def test_no_more_nodes_are_fenced_than_the_expulsion_limit_allows() -> None:

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as some
 from in_memory.small_views import Cluster
 
-from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes, overrides_quarantine
+from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes, is_quarantine_overridden
 from quorate.core.membership.quarantine import (
     SharedOutageTracker,
     failure_count_transaction,
@@ -142,7 +142,7 @@ def test_quarantined_node_is_admitted_if_the_quorum_needs_it() -> None:
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
     assert barred_nodes(cluster.view, 3.0) == {3}
     end(cluster, 2, "x", proof="released")
-    assert overrides_quarantine(cluster.view, 3, 0.0)
+    assert is_quarantine_overridden(cluster.view, 3, 0.0)
     assert barred_nodes(cluster.view, 3.0) == frozenset()
 
 

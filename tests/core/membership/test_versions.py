@@ -11,9 +11,9 @@ from in_memory.small_views import Cluster
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
-from quorate.core.membership.versions import ReleaseRange, incompatibility, release_range
+from quorate.core.membership.versions import ReleaseRange, incompatibility_reason, release_range
 from quorate.model import keys
 from quorate.model.cluster.membership import JoinRequest
 from quorate.model.cluster.nodes import ClusterSpec
@@ -70,7 +70,7 @@ def test_node_is_admitted_only_if_its_release_works_with_all_active_nodes(
 ) -> None:
     cluster = made(*active)
     node = len(active) + 1
-    assert (incompatibility(cluster.view, node, runs(*offered)) == "") is fits
+    assert (incompatibility_reason(cluster.view, node, runs(*offered)) == "") is fits
     cluster.put(keys.join(node), JoinRequest(node=node, incarnation="z", software=runs(*offered)))
     reason = admission_obstacle(cluster.view, node, 0.0)
     assert (reason is None) is fits
@@ -79,25 +79,25 @@ def test_node_is_admitted_only_if_its_release_works_with_all_active_nodes(
 
 def test_older_release_does_not_fit_after_the_functional_level_has_risen() -> None:
     cluster = made((2, 1), level=2)
-    assert "functional level 2" in incompatibility(cluster.view, 2, runs(1, 1))
-    assert incompatibility(cluster.view, 2, runs(2, 1)) == ""
+    assert "functional level 2" in incompatibility_reason(cluster.view, 2, runs(1, 1))
+    assert incompatibility_reason(cluster.view, 2, runs(2, 1)) == ""
 
 
 def test_node_that_never_reported_its_software_counts_as_the_first_release() -> None:
     cluster = Cluster(2)
-    assert incompatibility(cluster.view, 3, runs(4, 3)) == ""
-    assert incompatibility(cluster.view, 3, runs(5, 4)) != ""
+    assert incompatibility_reason(cluster.view, 3, runs(4, 3)) == ""
+    assert incompatibility_reason(cluster.view, 3, runs(5, 4)) != ""
 
 
 # ---------------------------------------------------------------- at admission
 
 
-def admissions(cluster: Cluster, node: int) -> list[purposes.Admit]:
+def admissions(cluster: Cluster, node: int) -> list[purposes.AdmitNode]:
     """Return the coordinator's admission requests for a node that is heard, acknowledges it and asks to be admitted."""
     peer = Heard(Peer(node, f"{node}.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
-    membership = Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
+    membership = Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
     order = Order(serial=1, incarnation="1.a", up=True, epoch=1, coordinator=1)
-    asked: list[purposes.Admit] = []
+    asked: list[purposes.AdmitNode] = []
     for now in (0.0, 0.01, 0.02, 0.03):
         report = Report(
             serial=order.serial, now=now, incarnation="1.a", lease_until=now + 1, ended="", released_epoch=0,
@@ -107,7 +107,7 @@ def admissions(cluster: Cluster, node: int) -> list[purposes.Admit]:
         membership.adopt(report)
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order
-        asked += [request.purpose for request in made.requests if isinstance(request.purpose, purposes.Admit)]
+        asked += [request.purpose for request in made.requests if isinstance(request.purpose, purposes.AdmitNode)]
     return asked
 
 
@@ -130,7 +130,7 @@ def test_node_that_is_missing_in_the_configuration_is_not_admitted() -> None:
 def test_node_with_unfit_software_neither_asks_for_admission_nor_forms_a_cluster() -> None:
     cluster = made((1, 1))
     for fit in (False, True):
-        membership = Membership(2, FAST, boot_id="b", new_incarnation=lambda: "2.z", now=0.0)
+        membership = Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.z", now=0.0)
         membership.compatible = fit
         report = Report(
             serial=0, now=0.0, incarnation="", lease_until=0.0, ended="", released_epoch=0, acting=False,

@@ -7,9 +7,9 @@ import itertools
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.timings import HeartbeatTiming
 from quorate.core.network.address_announcements import (
-    MAX_INTERVAL_S,
-    MIN_INTERVAL_S,
-    REFUSED_AFTER_S,
+    DUPLICATE_ANNOUNCE_DELAY_S,
+    MAX_ANNOUNCE_INTERVAL_S,
+    MIN_ANNOUNCE_INTERVAL_S,
     AnnouncementSchedule,
 )
 from quorate.core.network.paths import PeerPaths
@@ -34,7 +34,7 @@ def test_announcements_become_less_frequent_while_a_network_stays_silent() -> No
     times = announced(120.0)
     gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
     assert len(times) < 20
-    assert max(gaps) < MAX_INTERVAL_S + 2 * STEP_S
+    assert max(gaps) < MAX_ANNOUNCE_INTERVAL_S + 2 * STEP_S
 
 
 def test_number_of_announcements_is_limited_if_a_network_falls_silent_repeatedly() -> None:
@@ -43,12 +43,12 @@ def test_number_of_announcements_is_limited_if_a_network_falls_silent_repeatedly
     for step in range(1000):
         silent = ["a"] if step % 3 else []
         found += len(rule.due(silent, STEP_S * step, refused=False))
-    assert 0 < found <= 1000 * STEP_S / MIN_INTERVAL_S + 1
+    assert 0 < found <= 1000 * STEP_S / MIN_ANNOUNCE_INTERVAL_S + 1
 
 
 def test_refused_copy_of_a_machine_announces_its_addresses_only_after_a_wait() -> None:
-    assert announced(REFUSED_AFTER_S - 1.0, refused=True) == []
-    assert announced(REFUSED_AFTER_S + 1.0, refused=True), "the other machine may have been switched off"
+    assert announced(DUPLICATE_ANNOUNCE_DELAY_S - 1.0, refused=True) == []
+    assert announced(DUPLICATE_ANNOUNCE_DELAY_S + 1.0, refused=True), "the other machine may have been switched off"
 
 
 def test_a_network_counts_as_silent_before_its_peers_are_suspected() -> None:

@@ -12,7 +12,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.network.discovery import (
     DiscoveryResult,
-    discover,
+    discover_networks,
     network_metrics,
     networks_without_heartbeats,
     reportable_adapters,
@@ -40,12 +40,12 @@ def report(cluster: Cluster, node: int, **cards: str) -> None:
 
 def adopt(cluster: Cluster) -> DiscoveryResult:
     """Record the networks that were found, as the coordinator does. After that nothing new is found."""
-    found = discover(cluster.view)
+    found = discover_networks(cluster.view)
     for network in found.networks:
         cluster.put(keys.SPEC_NETWORK + network.id, network)
     for node in found.nodes:
         cluster.put(f"{keys.SPEC_NODE}{node.node}", node)
-    assert not discover(cluster.view)
+    assert not discover_networks(cluster.view)
     return found
 
 
@@ -70,7 +70,7 @@ def test_a_network_that_appears_later_is_added_with_the_default_role() -> None:
     made = cluster(default_network_role="client")
     adopt(made)
     report(made, 1, eth2="192.0.2.1/24")
-    assert not discover(made.view), "one node alone is no network between nodes"
+    assert not discover_networks(made.view), "one node alone is no network between nodes"
     report(made, 2, eth2="192.0.2.2/24")
     assert names(adopt(made)) == {"network_1": ("client", ("192.0.2.0/24",))}
     assert made.view.nodes[1].record.addresses["network_1"] == "192.0.2.1"
@@ -83,7 +83,7 @@ def test_address_that_every_machine_has_does_not_make_a_new_network() -> None:
     adopt(made)
     for node in (1, 2, 3):
         report(made, node, docker0="172.17.0.1/16")
-    assert not discover(made.view)
+    assert not discover_networks(made.view)
 
 
 def test_ipv4_and_ipv6_subnets_on_the_same_interfaces_are_one_network() -> None:
@@ -122,9 +122,9 @@ def test_recorded_address_stays_if_it_is_missing_or_one_of_several() -> None:
     made.put(f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="n2", addresses={"a": "10.77.1.2"}))
     adopt(made)
     report(made, 2, eth0="10.77.1.1/24 10.77.1.2/24")
-    assert not discover(made.view)
+    assert not discover_networks(made.view)
     report(made, 2)
-    assert not discover(made.view)
+    assert not discover_networks(made.view)
 
 
 def test_subnet_that_overlaps_a_known_network_is_not_a_new_network() -> None:
@@ -132,7 +132,7 @@ def test_subnet_that_overlaps_a_known_network_is_not_a_new_network() -> None:
     adopt(made)
     for node in (1, 2):
         report(made, node, wide=f"10.77.200.{node}/16")
-    assert not discover(made.view)
+    assert not discover_networks(made.view)
 
 
 def test_new_network_gets_the_next_name_that_is_free() -> None:

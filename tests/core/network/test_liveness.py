@@ -76,8 +76,8 @@ def test_silence_of_a_node_does_not_include_time_when_the_observer_was_frozen() 
     links = heard("a")
     links.watch((Peer(2, "2.a"),), 0.0)
     links.record_stall(5.0, 5.1)
-    assert links.silent_peers(5.0 + S - 0.01) == ()
-    assert links.silent_peers(5.0 + S + 0.01) == (Peer(2, "2.a"),)
+    assert links.unreachable_peers(5.0 + S - 0.01) == ()
+    assert links.unreachable_peers(5.0 + S + 0.01) == (Peer(2, "2.a"),)
 
 
 def test_silent_node_is_noticed_even_if_the_observer_freezes_again_and_again() -> None:
@@ -86,4 +86,4 @@ def test_silent_node_is_noticed_even_if_the_observer_freezes_again_and_again() -
     links.watch((Peer(2, "2.a"),), 0.0)
     for tenth in range(1, 50):
         links.record_stall(0.075, tenth * 0.1)
-    assert links.silent_peers(5.0) == (Peer(2, "2.a"),)
+    assert links.unreachable_peers(5.0) == (Peer(2, "2.a"),)

@@ -6,7 +6,7 @@ import pytest
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.timings import HeartbeatTiming
-from quorate.core.network.paths import LOSS_WINDOW, PathState, PeerPaths, has_path_recovered
+from quorate.core.network.paths import LOSS_WINDOW_HEARTBEATS, PathState, PeerPaths, has_path_recovered
 
 BEAT, S = 0.2, 0.6
 
@@ -73,7 +73,10 @@ def test_lost_heartbeats_of_a_path_are_counted_by_comparison_with_other_paths() 
         if serial % 4:
             paths.heard(2, "a", 7, serial, serial * BEAT)
         paths.heard(2, "b", 7, serial, serial * BEAT)
-    assert (state(paths, 40.0).expected, state(paths, 40.0).missing) == (LOSS_WINDOW, LOSS_WINDOW // 4)
+    assert (state(paths, 40.0).expected, state(paths, 40.0).missing) == (
+        LOSS_WINDOW_HEARTBEATS,
+        LOSS_WINDOW_HEARTBEATS // 4,
+    )
     assert state(paths, 40.0, network="b").missing == 0
 
 
@@ -82,7 +85,7 @@ def test_lost_heartbeats_of_a_silent_node_are_calculated_from_the_time() -> None
     for serial in range(1, 101):
         paths.heard(2, "a", 7, serial, serial * BEAT)
     assert state(paths, 20.0 + 11.5 * BEAT).missing == 10
-    assert state(paths, 20.0 + 1000 * BEAT).missing == LOSS_WINDOW
+    assert state(paths, 20.0 + 1000 * BEAT).missing == LOSS_WINDOW_HEARTBEATS
 
 
 def test_heartbeat_counters_of_a_path_start_again_when_the_sender_restarts() -> None:

@@ -3,8 +3,14 @@
 from __future__ import annotations
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
-from quorate.core.authority.timings import DEFAULT, effective_timings
-from quorate.core.network.paths import LARGE_MISSED_LIMIT, MTU_PROBE_EVERY, PathState, PeerPaths, best_networks_first
+from quorate.core.authority.timings import DEFAULT_TIMINGS, effective_timings
+from quorate.core.network.paths import (
+    HEARTBEATS_PER_MTU_PROBE,
+    MTU_PROBE_LOSS_THRESHOLD,
+    PathState,
+    PeerPaths,
+    rank_networks,
+)
 from quorate.core.network.routes import HOLD_DOWN_S, RouteSelector
 
 BOTH = ("a", "b")
@@ -47,7 +53,9 @@ def test_silent_path_is_checked_as_soon_with_a_long_lease() -> None:
     found = PeerPaths(PeerTimings(effective_timings("default", lease_ms=35_000).pace))
     found.set_paths({2: ("a",)}, 0.0)
     found.heard(2, "a", 1, 1, 1.0)
-    assert [found.is_any_late(1.0 + silent_s) for silent_s in (DEFAULT.heartbeat_s, DEFAULT.suspicion_s)] == [
+    assert [
+        found.is_any_late(1.0 + silent_s) for silent_s in (DEFAULT_TIMINGS.heartbeat_s, DEFAULT_TIMINGS.suspicion_s)
+    ] == [
         False,
         True,
     ]
@@ -55,23 +63,23 @@ def test_silent_path_is_checked_as_soon_with_a_long_lease() -> None:
 
 def paths() -> PeerPaths:
     """Return paths on which all datagrams arrive."""
-    made = PeerPaths(PeerTimings(DEFAULT.pace))
+    made = PeerPaths(PeerTimings(DEFAULT_TIMINGS.pace))
     made.set_paths({2: BOTH}, 0.0)
     for serial in range(1, 41):
-        made.record_size(2, "a", large=serial % MTU_PROBE_EVERY == 0, peer_gets_large=True)
+        made.record_size(2, "a", large=serial % HEARTBEATS_PER_MTU_PROBE == 0, peer_gets_large=True)
     return made
 
 
 def test_path_is_not_reported_after_the_loss_of_one_large_datagram() -> None:
     found = paths()
-    for _ in range(2 * MTU_PROBE_EVERY):
+    for _ in range(2 * HEARTBEATS_PER_MTU_PROBE):
         found.record_size(2, "a", large=False, peer_gets_large=True)
     assert not found.loses_large_packets(2, "a")
 
 
 def test_path_loses_large_packets_if_only_small_ones_arrive_until_a_large_one_comes() -> None:
     found = paths()
-    for _ in range(LARGE_MISSED_LIMIT + 1):
+    for _ in range(MTU_PROBE_LOSS_THRESHOLD + 1):
         found.record_size(2, "a", large=False, peer_gets_large=True)
     assert found.loses_large_packets(2, "a")
     assert not found.loses_large_packets(2, "b")
@@ -91,6 +99,6 @@ def test_networks_are_tried_in_the_order_of_their_state() -> None:
         return PathState(2, network, heard, 0, 0, 0, 0, loses_large_packets=not large)
 
     paths = (path("lost", heard=False), path("loses large", large=False), path("works"))
-    ordered = best_networks_first(2, ("lost", "loses large", "no heartbeats", "works"), paths)
+    ordered = rank_networks(2, ("lost", "loses large", "no heartbeats", "works"), paths)
     assert ordered == ["works", "no heartbeats", "loses large", "lost"]
-    assert best_networks_first(3, ("lost", "works"), paths) == ["lost", "works"], "these paths lead to another node"
+    assert rank_networks(3, ("lost", "works"), paths) == ["lost", "works"], "these paths lead to another node"

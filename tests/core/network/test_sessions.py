@@ -8,7 +8,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.core.network.sessions import CLAIM_KEPT_S, Envelope, PeerSessions, Receipt, SenderIdentity
+from quorate.core.network.sessions import (
+    DUPLICATE_NODE_EXPIRY_S,
+    Envelope,
+    HeartbeatVerdict,
+    PeerSessions,
+    SenderIdentity,
+)
 
 S = 0.6
 BEAT = 0.2
@@ -38,7 +44,7 @@ class Machine:
 
     def judges(
         self, sender: Machine, envelope: Envelope, sent: float, now: float, network: str = "a", *, answers: bool = True
-    ) -> Receipt:
+    ) -> HeartbeatVerdict:
         """Receive a heartbeat of `sender`. If `answers` is False, the answer goes to another machine."""
         receipt = self.sessions.check_heartbeat(
             envelope, sender.node, sender.life, sent + sender.clock, network, now + self.clock, S
@@ -168,7 +174,7 @@ def test_original_machine_is_heard_all_the_time_although_a_copy_of_it_runs() -> 
     assert other.sessions.current(1) == 11, "the database knows this one"
     assert other.sessions.duplicate_nodes(now + other.clock) == (1,)
     assert talk(original, other, now + BEAT) == (True, True)
-    now += CLAIM_KEPT_S + 1.0
+    now += DUPLICATE_NODE_EXPIRY_S + 1.0
     talk(original, other, now)
     assert other.sessions.duplicate_nodes(now + other.clock) == ()
 

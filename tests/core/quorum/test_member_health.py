@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.quorum.member_health import (
     UNRESPONSIVE_AFTER_S,
     MemberHealth,
-    compare_data,
+    compare_data_hashes,
     find_failure_cause,
     parse_fsync_metrics,
 )
@@ -71,12 +71,12 @@ def test_counters_of_disk_writes_are_found_in_the_metrics_of_a_member() -> None:
 
 
 def test_member_is_distrusted_only_if_its_data_differ_from_a_majority_that_agrees() -> None:
-    assert compare_data("a", {"n2": "a", "n3": "a"}, 3) == (False, "")
-    assert compare_data("a", {"n2": "a", "n3": "b"}, 3) == (False, ""), "the other one finds itself wrong"
-    distrusted, what = compare_data("b", {"n2": "a", "n3": "a"}, 3)
+    assert compare_data_hashes("a", {"n2": "a", "n3": "a"}, 3) == (False, "")
+    assert compare_data_hashes("a", {"n2": "a", "n3": "b"}, 3) == (False, ""), "the other one finds itself wrong"
+    distrusted, what = compare_data_hashes("b", {"n2": "a", "n3": "a"}, 3)
     assert (distrusted, "the majority (n2, n3)" in what) == (True, True)
     for own, others, voters in (("b", {"n2": "a"}, 2), ("b", {"n2": "a"}, 3), ("a", {"n2": "b", "n3": "c"}, 3)):
-        distrusted, what = compare_data(own, others, voters)
+        distrusted, what = compare_data_hashes(own, others, voters)
         assert not distrusted
         assert "no majority has the same data" in what
-    assert compare_data("a", {}, 3) == (False, ""), "nobody to compare with"
+    assert compare_data_hashes("a", {}, 3) == (False, ""), "nobody to compare with"

@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.network.discovery import is_other_machine
-from quorate.core.quorum.member_rebuild import DUPLICATE_DETECTION_S, rebuild_obstacle
+from quorate.core.quorum.member_rebuild import DUPLICATE_NODE_DETECTION_S, rebuild_obstacle
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, PathsStatus
@@ -44,7 +44,7 @@ def test_database_member_is_not_rebuilt_while_two_machines_claim_its_node(cluste
 
 
 def test_member_is_not_rebuilt_within_a_minute_after_another_machine_became_its_node(cluster: Cluster) -> None:
-    for ago_s, allowed in ((1.0, False), (DUPLICATE_DETECTION_S - 1.0, False), (DUPLICATE_DETECTION_S, True)):
+    for ago_s, allowed in ((1.0, False), (DUPLICATE_NODE_DETECTION_S - 1.0, False), (DUPLICATE_NODE_DETECTION_S, True)):
         status = AdaptersStatus(node=3, incarnation="3.a", other_machine_at_s=NOW_S - ago_s)
         cluster.put(keys.status(3, "adapters"), status)
         assert (violation(cluster) == "") == allowed

@@ -17,7 +17,7 @@ from quorate.adapters.etcd.data_file import data_file_path
 from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_remedy
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.quorum import votes
-from quorate.core.quorum.light_witness import ReplaceRecord, WaitingTimes, WitnessInputs, light_witness_step
+from quorate.core.quorum.light_witness import ArbitrationDelays, ReplaceWitnessRecord, WitnessInputs, light_witness_step
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
@@ -131,7 +131,7 @@ def wins_light_witness(state: State, node: int) -> bool:
         head_start=True,
         voters="both" if len(state.known[node - 1]) == 2 else "other",
     )
-    return light_witness_step(inputs, WaitingTimes(1.0, 1.0), None) == ReplaceRecord(node)
+    return light_witness_step(inputs, ArbitrationDelays(1.0, 1.0), None) == ReplaceWitnessRecord(node)
 
 
 def switched(state: State, machine: int) -> State:

@@ -14,20 +14,20 @@ import pytest
 from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.authority.timings import DEFAULT, FAST
+from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS
 from quorate.core.quorum.storage_claims import (
     ARBITRATION_TIMEOUT_S,
     ClaimStatus,
+    QuorumStorageController,
     ReadClaim,
     ReleaseControl,
     RenewClaim,
     StartMember,
     StopMember,
-    StorageControl,
     TakeControl,
-    hears_active_node,
-    keep_control_s,
-    wanted_mode,
+    control_grace_period_s,
+    desired_control_mode,
+    has_active_peer,
 )
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
 from quorate.runtime.overriding import override
@@ -62,7 +62,7 @@ class Node:
         self.begin()
 
     def begin(self) -> None:
-        self.keeping = StorageControl(FAST, lock_ends_with_holder=self.storage.lock_ends_with_holder)
+        self.keeping = QuorumStorageController(FAST_TIMINGS, lock_ends_with_holder=self.storage.lock_ends_with_holder)
         self.keeping.mode = "hold"
         self.control: MemoryControl | None = None
 
@@ -175,8 +175,8 @@ def inject_fault(node: Node, true_s: float, chance: random.Random, *, freezing: 
             node.lease_until = chance.choice([0.0, 1e9])
 
 
-def holding(*, falls: bool = True, at: float = 0.0) -> StorageControl:
-    keeping = StorageControl(FAST, lock_ends_with_holder=falls)
+def holding(*, falls: bool = True, at: float = 0.0) -> QuorumStorageController:
+    keeping = QuorumStorageController(FAST_TIMINGS, lock_ends_with_holder=falls)
     keeping.mode = "hold"
     assert keeping.step(at, 0.0) == ReadClaim()
     keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), at)
@@ -190,8 +190,8 @@ def holding(*, falls: bool = True, at: float = 0.0) -> StorageControl:
 def test_quorum_member_ends_at_once_if_its_claim_is_not_renewed_within_a_lease() -> None:
     keeping = holding()
     keeping.on_renewed(0.1)
-    assert keeping.step(0.1 + FAST.lease_s - 0.001, 1e9) == RenewClaim()
-    ended = keeping.step(0.1 + FAST.lease_s, 1e9)
+    assert keeping.step(0.1 + FAST_TIMINGS.lease_s - 0.001, 1e9) == RenewClaim()
+    ended = keeping.step(0.1 + FAST_TIMINGS.lease_s, 1e9)
     assert isinstance(ended, StopMember)
     assert ended.at_once
 
@@ -200,7 +200,7 @@ def test_renewal_of_a_storage_claim_counts_from_when_it_was_sent() -> None:
     keeping = holding()
     keeping.on_renewed(0.3)
     keeping.on_renewed(0.2)  # answered later, but sent earlier
-    assert keeping.step(0.3 + FAST.heartbeat_s - 0.001, 1e9) is None
+    assert keeping.step(0.3 + FAST_TIMINGS.heartbeat_s - 0.001, 1e9) is None
 
 
 @pytest.mark.conformance("QU-14")
@@ -223,31 +223,31 @@ def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends()
     keeping = holding()
     keeping.on_renewed(1.0)
     keeping.step(1.0, 2.0)
-    end = 1.0 + keep_control_s(FAST)
-    keeping.on_renewed(end - FAST.heartbeat_s)
+    end = 1.0 + control_grace_period_s(FAST_TIMINGS)
+    keeping.on_renewed(end - FAST_TIMINGS.heartbeat_s)
     assert keeping.step(end - 0.001, 0.0) in {None, RenewClaim()}
     assert isinstance(keeping.step(end, 0.0), StopMember)
 
 
 @pytest.mark.conformance("QU-12")
 def test_storage_is_taken_over_only_if_its_claim_is_unchanged_longer_than_a_lease() -> None:
-    keeping = StorageControl(DEFAULT, lock_ends_with_holder=False)
+    keeping = QuorumStorageController(DEFAULT_TIMINGS, lock_ends_with_holder=False)
     keeping.mode = "hold"
     at = 0.0
     for renewal in range(5):
         keeping.on_claim_read(ClaimStatus(("a", renewal), free=False, locked=False), at)
-        at += DEFAULT.heartbeat_s
-    last = at - DEFAULT.heartbeat_s
-    while at - last <= DEFAULT.declaration_wait_s:
+        at += DEFAULT_TIMINGS.heartbeat_s
+    last = at - DEFAULT_TIMINGS.heartbeat_s
+    while at - last <= DEFAULT_TIMINGS.declaration_wait_s:
         keeping.on_claim_read(ClaimStatus(("a", 4), free=False, locked=False), at)
         assert keeping.step(at, 0.0) is None
-        at += DEFAULT.heartbeat_s / 4
+        at += DEFAULT_TIMINGS.heartbeat_s / 4
     keeping.on_claim_read(ClaimStatus(("a", 4), free=False, locked=False), at)
     assert keeping.step(at, 0.0) == TakeControl(("a", 4))
 
 
 def test_wait_for_an_unchanged_claim_starts_again_if_the_storage_could_not_be_read() -> None:
-    keeping = StorageControl(DEFAULT, lock_ends_with_holder=False)
+    keeping = QuorumStorageController(DEFAULT_TIMINGS, lock_ends_with_holder=False)
     keeping.mode = "hold"
     still = ClaimStatus(("a", 1), free=False, locked=False)
     keeping.on_claim_read(still, 0.0)
@@ -257,7 +257,7 @@ def test_wait_for_an_unchanged_claim_starts_again_if_the_storage_could_not_be_re
 
 
 def test_quorum_storage_is_not_claimed_while_its_holder_has_the_lock() -> None:
-    keeping = StorageControl(FAST, lock_ends_with_holder=True)
+    keeping = QuorumStorageController(FAST_TIMINGS, lock_ends_with_holder=True)
     keeping.mode = "hold"
     keeping.on_claim_read(ClaimStatus(("a", 1), free=False, locked=True), 0.0)
     assert keeping.step(0.01, 0.0) is None
@@ -267,12 +267,12 @@ def test_quorum_storage_is_not_claimed_while_its_holder_has_the_lock() -> None:
 def test_starting_node_claims_the_quorum_storage_only_if_it_hears_no_active_node() -> None:
     def mode(**fields: object) -> str:
         usual: dict[str, object] = {
-            "here": True, "leaving": False, "lease_held": False, "may_run": True, "alone_for_s": 0.0, "timings": FAST,
+            "here": True, "leaving": False, "lease_held": False, "may_run": True, "alone_for_s": 0.0, "timings": FAST_TIMINGS,
         }  # fmt: skip
-        return wanted_mode(**{**usual, **fields})  # type: ignore[arg-type]
+        return desired_control_mode(**{**usual, **fields})  # type: ignore[arg-type]
 
     assert mode() == "stay"
-    assert mode(alone_for_s=FAST.suspicion_s) == "hold"
+    assert mode(alone_for_s=FAST_TIMINGS.suspicion_s) == "hold"
     assert mode(lease_held=True) == "hold"
     assert mode(lease_held=True, may_run=False) == "stay"
     assert mode(lease_held=True, leaving=True) == "release"
@@ -282,16 +282,16 @@ def test_starting_node_claims_the_quorum_storage_only_if_it_hears_no_active_node
 def test_suspended_nodes_do_not_wait_for_each_other_to_claim_the_storage() -> None:
     """If only the storage votes, its loss suspends all nodes. Nobody claimed it again until their suspension ended."""
     active = Heard(Peer(2, "2.a"), epoch=1, up=True, acting=False, silent=False)
-    assert hears_active_node([active])
-    assert not hears_active_node([active._replace(suspended=True)])
+    assert has_active_peer([active])
+    assert not has_active_peer([active._replace(suspended=True)])
 
 
 def test_node_reads_the_quorum_storage_again_after_a_refused_claim() -> None:
     """Before, the claim was tried again and again, and the node never saw that the storage had changed."""
-    keeping = StorageControl(FAST, lock_ends_with_holder=True)
+    keeping = QuorumStorageController(FAST_TIMINGS, lock_ends_with_holder=True)
     keeping.mode = "hold"
     keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), 0.0)
     assert keeping.step(0.0, 0.0) == TakeControl(None)
     keeping.on_claim_refused(0.0)
     assert keeping.step(0.0, 0.0) is None
-    assert keeping.step(FAST.heartbeat_s, 0.0) == ReadClaim()
+    assert keeping.step(FAST_TIMINGS.heartbeat_s, 0.0) == ReadClaim()

@@ -10,7 +10,7 @@ import pytest
 
 from quorate.core.quorum.votes import (
     AddQuorumMember,
-    ForgetForcedQuorum,
+    ClearForcedQuorum,
     MoveQuorumMember,
     NodeVote,
     PromoteLearner,
@@ -148,7 +148,7 @@ class Store:
                     self.change(storage=False, placed=False, runs=False)
             case RecordNodeVote(node=node, votes=votes, pending=pending):
                 self.node(node, votes=votes, pending=pending)
-            case ForgetForcedQuorum():
+            case ClearForcedQuorum():
                 self.change(forced_without=None)
             case VoteWait():
                 pass
@@ -418,7 +418,7 @@ def test_forced_quorum_lasts_until_a_majority_of_the_previous_voters_is_back() -
     assert store.settle() == []
     store.node(2, up=True)
     store.nodes_join()
-    assert store.settle() == [ForgetForcedQuorum()]
+    assert store.settle() == [ClearForcedQuorum()]
     assert store.settle() == []
 
 
@@ -477,4 +477,4 @@ def test_warning_of_a_forced_quorum_stays_while_the_last_voter_could_start_alone
     store.change(forced_without=frozenset({4}), forced_by_voter=False)
     assert next_vote_step(store.picture) is None
     store.change(forced_without=frozenset({3}))
-    assert next_vote_step(store.picture) == ForgetForcedQuorum()
+    assert next_vote_step(store.picture) == ClearForcedQuorum()

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from quorate.core.replication.choice import (
     MissingReports,
-    max_advanced,
     missing_reports,
+    most_advanced_node,
     reported_positions,
     with_new_primary,
     without_discarded,
@@ -45,7 +45,7 @@ def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
         MissingReports(primary=A, nodes=(C,), needed=1),
     )
     statuses[C] = ReplicaStatus(incarnation="c", number=5, data="data", position=at(3, 100), complete=True)
-    assert max_advanced(reported_positions(statuses, durability, 5), (C,)) == B
+    assert most_advanced_node(reported_positions(statuses, durability, 5), (C,)) == B
 
 
 def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None:
@@ -68,12 +68,12 @@ def test_primary_that_went_on_alone_is_needed() -> None:
 
 
 def test_longer_history_of_a_previous_primary_is_not_newer() -> None:
-    assert max_advanced({A: at(3, 900), C: at(7, 400)}, (A,)) == C
+    assert most_advanced_node({A: at(3, 900), C: at(7, 400)}, (A,)) == C
 
 
 def test_preferred_node_wins_between_equals_only() -> None:
-    assert max_advanced({B: at(3, 100), C: at(3, 100)}, (C, B)) == C
-    assert max_advanced({B: at(3, 101), C: at(3, 100)}, (C, B)) == B
+    assert most_advanced_node({B: at(3, 100), C: at(3, 100)}, (C, B)) == C
+    assert most_advanced_node({B: at(3, 101), C: at(3, 100)}, (C, B)) == B
 
 
 def test_replica_that_has_less_than_it_reported_does_not_count() -> None:

@@ -203,7 +203,7 @@ def test_machine_that_answers_late_or_never_is_no_second_site(measured: dict[str
 
 
 def test_nothing_is_said_about_machines_that_have_not_answered() -> None:
-    given = build_report(Measurements(machines={}, silent={"n1": "no route to host"}), "now")
+    given = build_report(Measurements(machines={}, unreachable={"n1": "no route to host"}), "now")
     assert [check.result for check in given.checks] == ["failed", *["not_run"] * 7]
 
 

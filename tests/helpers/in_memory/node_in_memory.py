@@ -28,7 +28,7 @@ from quorate.control.execution.access import Caller, caller_for_public_key
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import Report
-from quorate.core.authority.timings import FAST, Timings
+from quorate.core.authority.timings import FAST_TIMINGS, Timings
 from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.files import key_names
@@ -69,7 +69,7 @@ class NodeInMemory:
     view: ClusterView = field(default_factory=ClusterView)
     events: EventBus = field(default_factory=lambda: EventBus("test"))
     types: TypeCatalogue = field(default_factory=InstalledTypes)
-    timings: Timings = FAST
+    timings: Timings = FAST_TIMINGS
     stopped: bool = False
     store_complaints: tuple[Problem, ...] = ()
     storage_complaints: dict[str, tuple[Problem, ...]] = field(default_factory=dict)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.failover.decide import decide
+from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -108,7 +108,7 @@ class Cluster:
     def decision_result(self, group: str = "g", wall_s: float = 1000.0, **time_fields: object) -> DecisionResult:
         """Return the decision with everything that the group waits for."""
         decision_time = DecisionTime(wall_s, **time_fields)  # type: ignore[arg-type]
-        return decide(PlacementState(self.view, wall_s), self.view.groups[group].record, decision_time)
+        return decide_group(PlacementState(self.view, wall_s), self.view.groups[group].record, decision_time)
 
     def carry_out(self, group: str = "g", wall_s: float = 1000.0) -> Assignment:
         """Decide, and write the assignment."""

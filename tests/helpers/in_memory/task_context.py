@@ -12,7 +12,7 @@ from fakes.store_memory import MemoryStore
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Report
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.node.config.identity import Identity, SavedCluster
@@ -50,13 +50,13 @@ class GivenContext(NodeContext):
             settings or Settings(),
             Identity(cluster_id=cluster_id, cluster_name="test", node=node, name=f"node{node}"),
             SavedCluster(cluster_id=cluster_id, cluster=cluster, nodes=tuple(nodes)),
-            Membership(node, FAST, boot_id="b", new_incarnation=lambda: f"{node}.a", now=0.0),
+            Membership(node, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: f"{node}.a", now=0.0),
             view or ClusterView(),
             etcd_client or EtcdClient(()),
             store or MemoryStore().client(),
             measurements=Measurements(),
         )
-        self.timings = FAST
+        self.timings = FAST_TIMINGS
         self.is_coordinator = True
         self.is_listed_as_up = True
         self.urls: Mapping[int, str] | None = None

@@ -18,17 +18,17 @@ from collections import Counter
 from enum import Enum
 
 from quorate.core.quorum.light_witness import (
-    Blocked,
+    ArbitrationDelays,
     ContinueAlone,
-    ReplaceRecord,
-    WaitingTimes,
+    ReplaceWitnessRecord,
     WitnessInputs,
+    WitnessWait,
     light_witness_step,
 )
 from quorate.model.base import LocalValue, MutableState, replace
 from quorate.model.quorum.light_witness import BOTH, CLOSED, LightRecord, next_record
 
-PATIENCE = WaitingTimes(suspicion_s=0.0, behind_s=0.0)
+PATIENCE = ArbitrationDelays(suspicion_s=0.0, behind_s=0.0)
 EVENTS = 420
 
 
@@ -390,14 +390,14 @@ class TwoAndWitness:
         )
         one.seen = max(one.seen, self.record.generation if self.record is not None else 0)
         match step:
-            case ReplaceRecord(holder=holder) if not one.plays:
+            case ReplaceWitnessRecord(holder=holder) if not one.plays:
                 self._swap(one, holder, alone=not leads)
             case ContinueAlone() if not one.plays:
                 one.plays, one.leads = True, False
                 self.counts["played"] += 1
                 if self.broken is Broken.FORCE:
                     del one.log[one.committed :]
-            case Blocked():
+            case WitnessWait():
                 self.counts["stood still"] += 1
             case _:
                 pass

@@ -12,7 +12,13 @@ from collections.abc import Callable, Mapping
 from fakes.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Report
-from quorate.core.quorum.member_rollback import LogAhead, OlderLog, StartLater, decide_start, reason_to_stop
+from quorate.core.quorum.member_rollback import (
+    DelayStart,
+    LogAheadOfCluster,
+    LogRollback,
+    decide_member_start,
+    rollback_requiring_stop,
+)
 from quorate.model.quorum.member_log import MemberLog
 from simulator.connections import Media
 from simulator.machine import Machine
@@ -79,13 +85,13 @@ class MemberDisk:
     def _decide(self, own: MemberLog, report: Report, waited_s: float) -> None:
         """Start the member, or stop and rebuild it if its disk is older than what other nodes have seen of it."""
         led = self.runs and bool(self._media.leader)
-        if reason_to_stop(own, report.heard, len(self._disks), led=led) is not None:
+        if rollback_requiring_stop(own, report.heard, len(self._disks), led=led) is not None:
             self.runs = False
             self._rebuild(self._machine.clock())
         elif not self.runs:
             others = [n for n in self._disks if n != self._machine.number]
-            decision = decide_start(own, report.heard, self._seen, others, waited_s)
-            self.runs = not isinstance(decision, OlderLog | LogAhead | StartLater)
+            decision = decide_member_start(own, report.heard, self._seen, others, waited_s)
+            self.runs = not isinstance(decision, LogRollback | LogAheadOfCluster | DelayStart)
 
     def _rebuild(self, now: float) -> None:
         """Rebuild the member as soon as all other voters are up."""

@@ -9,7 +9,7 @@ import math
 from typing import Literal
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
-from quorate.core.authority.timings import DEFAULT, HeartbeatTiming, LeaseTimes, Timings
+from quorate.core.authority.timings import DEFAULT_TIMINGS, HeartbeatTiming, LeaseTimes, Timings
 from quorate.core.quorum.member_rollback import RESPONSE_TIMEOUT_S
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model.base import LocalValue
@@ -108,7 +108,7 @@ class Options(LocalValue):
     groups: int = 3
     copies: tuple[tuple[float, int], ...] = ()
     """From which time one more group, g9, has how many copies. Empty: there is no such group."""
-    timings: Timings = DEFAULT
+    timings: Timings = DEFAULT_TIMINGS
     sites: tuple[int, ...] = ()
     """The site of each node; empty if all nodes are at one site."""
     between_sites: HeartbeatTiming | None = None

@@ -9,7 +9,14 @@ from __future__ import annotations
 
 import random
 
-from quorate.core.authority.timings import CLOCK_RATE_BOUND, DEFAULT, FAST, HeartbeatTiming, Timings, effective_timings
+from quorate.core.authority.timings import (
+    DEFAULT_TIMINGS,
+    FAST_TIMINGS,
+    MAX_CLOCK_DRIFT,
+    HeartbeatTiming,
+    Timings,
+    effective_timings,
+)
 from quorate.model.base import replace
 from simulator.broken_rules.rules import BrokenRule
 from simulator.options import Chaos, Fault, Options, recovery_bound_s
@@ -56,7 +63,7 @@ def _sites(seed: int, count: int, timings: Timings) -> tuple[tuple[int, ...], He
     if count < 2 or chance.random() >= SEVERAL_SITES:
         return (), None
     sites = tuple(chance.choice((1, 1, 2, 2, 3)) for _ in range(count))
-    profile = "fast" if timings == FAST else "default"
+    profile = "fast" if timings == FAST_TIMINGS else "default"
     while True:
         made = effective_timings(profile, chance.choice((20, 40, 90, 150, 220)), chance.randint(3, 12))
         if not made.problems():
@@ -73,7 +80,7 @@ def draw(
     """Draw a simulated cluster from a seed: its size, its timings, its faults, and how often random failures happen."""
     chance = random.Random(f"options {seed}")
     count = nodes or chance.choice((2, 3, 3, 4, 5, 5, 6, 7))
-    timings = chance.choice((DEFAULT, FAST))
+    timings = chance.choice((DEFAULT_TIMINGS, FAST_TIMINGS))
     kind = chance.random()
     calm = kind < CALM
     if nodes is None and CALM <= kind < EMPTIED:
@@ -120,7 +127,7 @@ def draw(
         faults=tuple(sorted(faults, key=lambda fault: fault.at_s)),
         quiet_after_s=quiet,
         end_s=0.0,
-        drift=chance.choice((0.0, CLOCK_RATE_BOUND)),
+        drift=chance.choice((0.0, MAX_CLOCK_DRIFT)),
         delay_s=chance.choice((0.001, 0.005, 0.02)),
         store_delay_s=chance.choice((0.002, 0.005, 0.02)),
         channel_delay_s=chance.choice((0.0005, 0.002, 0.02)),

@@ -9,9 +9,17 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 
-from quorate.core.authority.lease import EXPIRED, DaemonHung, KillFrozenExcept, LeaseExtended, Resume, StopAll, Suspend
+from quorate.core.authority.lease import (
+    LEASE_EXPIRED_REASON,
+    FreezeGroups,
+    KillFrozenGroups,
+    PublishLeaseExpiry,
+    ReportDaemonHang,
+    StopAllResources,
+    ThawGroups,
+)
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
-from quorate.core.authority.timings import FREEZING_FRACTION
+from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION
 from quorate.core.network.routes import RouteSelector
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.loop import Send, SentinelLoop
@@ -236,21 +244,21 @@ class SimSentinel:
                     self._network.send(machine.number, to, network, frame)
                 case Report():
                     self._channel.report(output)
-                case StopAll(incarnation=incarnation, reason=reason):
+                case StopAllResources(incarnation=incarnation, reason=reason):
                     self._end_all(incarnation, reason)
-                case Suspend(groups=groups):
-                    self._on_end_all(EXPIRED)
+                case FreezeGroups(groups=groups):
+                    self._on_end_all(LEASE_EXPIRED_REASON)
                     self._freeze(groups, "suspend")
-                case KillFrozenExcept(groups=groups):
+                case KillFrozenGroups(groups=groups):
                     self._freeze(groups, "limit of a group")
-                case Resume(by=by):
+                case ThawGroups(by=by):
                     self._resume(by)
-                case LeaseExtended(until=until, ending_s=ending_s):
+                case PublishLeaseExpiry(until=until, ending_s=ending_s):
                     machine.lease_until, machine.ending_s = until, ending_s
-                    machine.freezing_s = FREEZING_FRACTION * ending_s * self._options.can_suspend
+                    machine.freezing_s = FREEZE_DEADLINE_FRACTION * ending_s * self._options.can_suspend
                     self._timeline.counts[(1, "lease moved")] += 1
                     loop.watchdog_s = self._options.watchdog_s
-                case DaemonHung():
+                case ReportDaemonHang():
                     self._timeline.counts[(12, "service hung")] += 1
                     if self._channel.connected:
                         self._service.die()

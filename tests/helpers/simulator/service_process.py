@@ -13,13 +13,13 @@ from fakes.store_engine import MemoryEngine
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.step_context import (
     CommitRequest,
-    NotExecuted,
+    NotExecutedOutcome,
     Outcome,
     ReadRequest,
     Request,
-    Responded,
-    RuleNote,
-    Unknown,
+    ResponseOutcome,
+    RuleLogEntry,
+    UnknownOutcome,
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
@@ -228,7 +228,7 @@ class SimService:
                     self._store_request(number, request, patience)
                 case HostCommand(group=group, command=command):
                     self._host.send(group, command)
-                case RuleNote(rule=rule, branch=branch):
+                case RuleLogEntry(rule=rule, branch=branch):
                     self._timeline.counts[(rule, branch)] += 1
                 case ReplicaOrder():
                     pass  # the simulated groups have no replicas: `simulator.replication` tests these rules
@@ -314,10 +314,10 @@ class SimService:
         def made(result: StoreSnapshot | CommitResult | None, *, sure: bool) -> None:
             outcome: Outcome
             if result is not None:
-                outcome = Responded(sent, result)
+                outcome = ResponseOutcome(sent, result)
                 self._count_older(result)
             else:
-                outcome = NotExecuted() if sure or isinstance(request, ReadRequest) else Unknown()
+                outcome = NotExecutedOutcome() if sure or isinstance(request, ReadRequest) else UnknownOutcome()
             machine.when_running("service", lambda: take(outcome))
 
         if isinstance(request, CommitRequest):

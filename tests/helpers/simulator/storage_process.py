@@ -14,15 +14,15 @@ from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,
+    QuorumStorageController,
     ReadClaim,
     ReleaseControl,
     RenewClaim,
     StartMember,
     StopMember,
-    StorageControl,
     TakeControl,
-    hears_active_node,
-    wanted_mode,
+    desired_control_mode,
+    has_active_peer,
 )
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
 from simulator.connections import Media
@@ -57,7 +57,7 @@ class SimStorageProcess:
         self._timeline = machine.timeline
         self._generation = 0
         self._timer = 0
-        self._keeping: StorageControl | None = None
+        self._keeping: QuorumStorageController | None = None
         self._control: MemoryControl | None = None
         self._claims: dict[object, Claim] = {}
         self._started = False
@@ -81,7 +81,9 @@ class SimStorageProcess:
         if self._storage is None or not self._machine.powered or self._keeping is not None:
             return
         self._generation += 1
-        self._keeping = StorageControl(self._options.timings, lock_ends_with_holder=self._storage.lock_ends_with_holder)
+        self._keeping = QuorumStorageController(
+            self._options.timings, lock_ends_with_holder=self._storage.lock_ends_with_holder
+        )
         self._alone_since = self._machine.clock()
         self._step_after(0.0)
 
@@ -148,14 +150,14 @@ class SimStorageProcess:
             self._started = True
             self._media.settle(self._timeline.now)
 
-    def _take_order(self, keeping: StorageControl) -> None:
+    def _take_order(self, keeping: QuorumStorageController) -> None:
         machine, loop = self._machine, self._service.loop
         if loop is None:
             return  # without a service, the last order stays in force
         report = loop.sentinel_report
-        if report is None or hears_active_node(report.heard):
+        if report is None or has_active_peer(report.heard):
             self._alone_since = machine.clock()
-        keeping.mode = wanted_mode(
+        keeping.mode = desired_control_mode(
             here=True,
             leaving=loop.membership.leaving,
             lease_held=machine.clock() < machine.lease_until,
@@ -166,7 +168,7 @@ class SimStorageProcess:
 
     # ---------------------------------------------------------------- the storage
 
-    def _look(self, keeping: StorageControl, now: float) -> None:
+    def _look(self, keeping: QuorumStorageController, now: float) -> None:
         assert self._storage is not None
         try:
             seen = _now(self._storage.access_for(self._machine.number).evidence())
@@ -177,7 +179,7 @@ class SimStorageProcess:
         self._claims = {key: seen.claim} if seen.claim else {}
         keeping.on_claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), now)
 
-    def _claim(self, keeping: StorageControl, now: float, still: Claim | None) -> None:
+    def _claim(self, keeping: QuorumStorageController, now: float, still: Claim | None) -> None:
         machine = self._machine
         assert self._storage is not None
         way = self._storage.access_for(machine.number)
@@ -190,7 +192,7 @@ class SimStorageProcess:
         self._timeline.counts[(0, "quorum storage claimed")] += 1
         keeping.on_claimed(now, now)
 
-    def _renew(self, keeping: StorageControl, now: float) -> None:
+    def _renew(self, keeping: QuorumStorageController, now: float) -> None:
         assert self._control is not None
         try:
             _now(self._control.renew(Progress()))
@@ -199,7 +201,7 @@ class SimStorageProcess:
         else:
             keeping.on_renewed(now)
 
-    def _let_go(self, keeping: StorageControl, now: float) -> None:
+    def _let_go(self, keeping: QuorumStorageController, now: float) -> None:
         if self._control is not None:
             _now(self._control.give_up())
         self._control = None

@@ -13,7 +13,7 @@ from promises import check_nothing_lost, check_one_owner
 from real_nodes.beacons import Beacons
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 
 pytestmark = ON_VIRTUAL_MACHINES
 NAME = "iqn.2000-01.test.lab"
@@ -94,7 +94,7 @@ def test_groups_run_on_when_the_holder_loses_its_storage_cable(machines: Machine
     machines.until("the other node has the disk", lambda: machines.holder() == other)
     machines.until_complete(voters=3)
     machines.set_link(holder, "san1", up=True)  # the commands that have waited now reach the disk
-    beacons.keeps_running(first, WIDE.takeover_bound_s)
+    beacons.keeps_running(first, WIDE_TIMINGS.takeover_bound_s)
     beacons.keeps_running(second, 0)
 
 

@@ -11,7 +11,7 @@ import pytest
 from real_nodes.beacons import Beacons
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 
 pytestmark = ON_VIRTUAL_MACHINES
 NFS_LEASE_S = 20
@@ -81,13 +81,13 @@ def test_mount_moves_and_its_writes_end_with_a_node_that_loses_all_networks(
     machines.lab.partition(other, "others", networks=("a", "b", "san1"))
     beacons.until_on("moved", holder)
     machines.restore()
-    beacons.keeps_running(beacons.of("moved")[-1], WIDE.lease_s)
+    beacons.keeps_running(beacons.of("moved")[-1], WIDE_TIMINGS.lease_s)
     beacons.check_file("moved", 3, "/srv/data/more")
 
 
 def test_restart_of_the_server_disturbs_no_group_without_a_mount(machines: Machines, beacons: Beacons) -> None:
     first, second = beacons.add("first", 1), beacons.add("second", 2)
-    machines.run(3, f"systemctl stop nfs-server; sleep {WIDE.takeover_bound_s}; systemctl start nfs-server")
+    machines.run(3, f"systemctl stop nfs-server; sleep {WIDE_TIMINGS.takeover_bound_s}; systemctl start nfs-server")
     beacons.keeps_running(first, NFS_LEASE_S)
     machines.until_complete(voters=3)
     beacons.keeps_running(second, 0)

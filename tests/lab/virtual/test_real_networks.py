@@ -12,7 +12,7 @@ import pytest
 from real_nodes.beacons import Beacons
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machines
 
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.lab.plan import CLUSTER_NETWORKS, STORAGE_NETWORKS
 
 pytestmark = ON_VIRTUAL_MACHINES
@@ -64,7 +64,7 @@ def test_address_on_a_vlan_outlasts_one_cable_of_the_bond_and_moves_without_both
     machines.run(3, f"ping -c 1 -w 10 {ADDRESS}")
     pulled = _active_cable(machines, 1)
     machines.set_link(1, pulled, up=False)
-    beacons.keeps_running(started, WIDE.takeover_bound_s)
+    beacons.keeps_running(started, WIDE_TIMINGS.takeover_bound_s)
     assert _active_cable(machines, 1) == next(cable for cable in CABLES if cable != pulled)
     _until_address_on(machines, 1)
 
@@ -77,7 +77,7 @@ def test_address_on_a_vlan_outlasts_one_cable_of_the_bond_and_moves_without_both
     assert ADDRESS not in machines.run(1, "ip address")
 
     machines.run(2, "systemctl restart systemd-networkd")  # as an upgrade of systemd does
-    beacons.keeps_running(beacons.until_on(moved.group, 2), WIDE.takeover_bound_s)
+    beacons.keeps_running(beacons.until_on(moved.group, 2), WIDE_TIMINGS.takeover_bound_s)
     _until_address_on(machines, 2)
 
 
@@ -87,7 +87,7 @@ def test_delay_and_loss_stop_no_group_and_no_move(machines: Machines, beacons: B
     for machine in machines.lab.plan.node_machines:
         machines.lab.virtual.delay(machine, cables, 40, 5)
     assert float(machines.run(1, "ping -c 1 -w 10 10.77.2.2").split("time=")[1].split()[0]) >= 80
-    beacons.keeps_running(first, 4 * WIDE.takeover_bound_s)
+    beacons.keeps_running(first, 4 * WIDE_TIMINGS.takeover_bound_s)
     machines.quorate("group", "move", "first", "--to", "node2", "--wait")
     beacons.until_on("first", 2)
     beacons.keeps_running(second, 0)
@@ -114,7 +114,7 @@ def test_program_is_frozen_in_a_silence_and_killed_frozen_after_a_takeover(
     _pull_all(machines, (1, 2), up=False)
     machines.until("the kernel has frozen the program", is_frozen)
     _pull_all(machines, (1, 2), up=True)
-    beacons.keeps_running(started, WIDE.takeover_bound_s)
+    beacons.keeps_running(started, WIDE_TIMINGS.takeover_bound_s)
 
     _pull_all(machines, (1,), up=False)
     beacons.until_on("frozen", 2)

@@ -10,7 +10,7 @@ from real_nodes.beacons import STEP_S, Beacons, late_reports
 from real_nodes.built_packages import build_package
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 
 pytestmark = ON_VIRTUAL_MACHINES
 TIMEOUT_S = 15
@@ -75,7 +75,7 @@ def test_short_pause_disturbs_no_group(machines: Machines, beacons: Beacons) -> 
     machines.lab.freeze(1)
     beacons.keeps_running(other, 1.0)
     machines.lab.unfreeze(1)
-    beacons.keeps_running(paused, WIDE.takeover_bound_s)
+    beacons.keeps_running(paused, WIDE_TIMINGS.takeover_bound_s)
 
 
 def test_after_a_long_pause_only_a_group_without_fencing_runs_twice_and_for_less_than_a_lease(
@@ -85,7 +85,7 @@ def test_after_a_long_pause_only_a_group_without_fencing_runs_twice_and_for_less
     beacons.add("fenced", 1, proof="fenced")
     machines.lab.freeze(1)
     new = beacons.until_on("leased", 2)
-    beacons.keeps_running(new, WIDE.lease_s)
+    beacons.keeps_running(new, WIDE_TIMINGS.lease_s)
     assert {report.node for report in beacons.of("fenced")} == {1}
     machines.lab.unfreeze(1)
     machines.until(
@@ -93,7 +93,7 @@ def test_after_a_long_pause_only_a_group_without_fencing_runs_twice_and_for_less
     )
     late = late_reports(beacons.of("leased"))
     assert {report.run for report in late} <= {old.run}
-    assert len(late) * STEP_S <= WIDE.lease_s
+    assert len(late) * STEP_S <= WIDE_TIMINGS.lease_s
     known = len(beacons.of("fenced"))
     machines.until("the group that needs fencing runs again", lambda: len(beacons.of("fenced")) > known)
     _until_changes_are_accepted_steadily(machines)

@@ -12,7 +12,7 @@ from real_nodes.beacons import Beacons
 from real_nodes.replicated_disks import DISK, WrittenDisk
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
-from quorate.core.timings.timing_advice import DISK_LEASE_MS
+from quorate.core.timings.timing_advice import RECOMMENDED_DISK_LEASE_MS
 
 pytestmark = ON_VIRTUAL_MACHINES
 NAME = "iqn.2000-01.test.lab"
@@ -46,7 +46,7 @@ def machines() -> Iterator[Machines]:
             made.run(node, DISKS)
         made.form(2, settings=(WATCHDOG,))
         made.add_witness(3)
-        made.quorate("cluster", "set", f"lease_ms={DISK_LEASE_MS}")
+        made.quorate("cluster", "set", f"lease_ms={RECOMMENDED_DISK_LEASE_MS}")
         yield made
 
 

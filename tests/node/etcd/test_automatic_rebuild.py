@@ -12,7 +12,7 @@ from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.quorum.member_health import find_corruption
 from quorate.core.quorum.member_rebuild import can_resync_member, only_other_voter
-from quorate.core.quorum.member_rollback import LogAhead, OlderLog
+from quorate.core.quorum.member_rollback import LogAheadOfCluster, LogRollback
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -51,7 +51,7 @@ async def test_node_requests_a_new_member_for_an_older_disk_as_an_operator_would
         )
         context = GivenContext(world.view, world.store, root=tmp_path, settings=SETTINGS)
         age = MemberAge(context, no, listed)
-        age.blocked_by = OlderLog(())
+        age.blocked_by = LogRollback(())
         await MemberRebuild(context, age, world, member_of(context, age))._request_rebuild()
         await world.caught_up()
         assert world.view.node_intent(1).rebuild
@@ -108,6 +108,6 @@ async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_ke
 
 def test_member_with_changes_that_the_database_lacks_waits_for_a_person(tmp_path: Path) -> None:
     age = MemberAge(GivenContext(root=tmp_path), no, listed)
-    age.blocked_by = LogAhead(())
+    age.blocked_by = LogAheadOfCluster(())
     age.mark_corrupt("panic")
     assert not age.needs_rebuild

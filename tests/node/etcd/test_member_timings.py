@@ -14,7 +14,7 @@ from in_memory.task_context import REPORT, GivenContext
 
 from quorate.core.authority.messages import Peer
 from quorate.core.authority.step_context import with_lease_times
-from quorate.core.authority.timings import WIDE
+from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.quorum.store_member import MemberStatus
@@ -66,7 +66,7 @@ async def node(world: NodeInMemory, tmp_path: Path) -> AsyncIterator[Node]:
     for number in (1, 2, 3):
         await world.put(
             (f"{keys.SPEC_NODE}{number}", replace(view.nodes[number].record, votes=1)),
-            (keys.member(number), with_lease_times(view.authority.members[number].record, WIDE.lease_times)),
+            (keys.member(number), with_lease_times(view.authority.members[number].record, WIDE_TIMINGS.lease_times)),
         )
     made = Node(world, tmp_path / "node")
     yield made

@@ -20,7 +20,7 @@ from real_nodes.under_watch import until
 
 from quorate.adapters.kernel.static_routes import MAX_ROUTES
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.core.authority.lease import Suspend
+from quorate.core.authority.lease import FreezeGroups
 from quorate.core.authority.messages import GroupLimit
 from quorate.node.sentinel.freezer import CannotSuspend, Freezer
 from quorate.node.sentinel.handles import HandleRegistry
@@ -58,7 +58,7 @@ class Node:
         (self.group / "cgroup.procs").write_text(" ".join(str(self.programs[name].pid) for name in names))
 
     def suspend(self, groups: frozenset[str] = BOTH, freeze_within_s: float = NEVER_S) -> None:
-        order = Suspend(groups, boot_time_s() + freeze_within_s, boot_time_s() + NEVER_S)
+        order = FreezeGroups(groups, boot_time_s() + freeze_within_s, boot_time_s() + NEVER_S)
         self.freezer.suspend(order, block_addresses=lambda: pytest.fail("this is too slow"))
 
     def check(self) -> bool:

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from quorate.core.authority.lease import LeaseExtended
+from quorate.core.authority.lease import PublishLeaseExpiry
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Order, Peer, Renewal, SuspendLimits
-from quorate.core.authority.timings import DEFAULT, FAST
+from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.hand_over import (
     BadHandOver,
@@ -31,7 +31,7 @@ PEERS = {2: ("a",)}
 
 
 def new_loop(session: int) -> SentinelLoop:
-    loop = SentinelLoop(1, DEFAULT, session=session, boot_id="b", ended="", now=100.0)
+    loop = SentinelLoop(1, DEFAULT_TIMINGS, session=session, boot_id="b", ended="", now=100.0)
     loop.set_peers(PEERS, 100.0)
     return loop
 
@@ -67,7 +67,7 @@ def state_of(loop: SentinelLoop) -> HandOver:
         loop=state,
         messages=(
             Peers({1: {"a": "10.0.0.1"}, 2: {"a": "10.0.0.2"}}, {1: "", 2: ""}),
-            Pace(FAST),
+            Pace(FAST_TIMINGS),
             SuspendLimits((GroupLimit("g", 60.0, ("r",)),)),
         ),
         children=(ChildState("service", 12, 99.5, True, False, False, ("python", "-m", "service")),),
@@ -130,7 +130,7 @@ def test_loop_continues_its_lease_its_session_and_its_knowledge_of_the_peers(loo
     answer = Acknowledgement(PEER, ME, 3, 100.4)
     newer = Envelope(session=9, to_session=7, counter=6, echo_sent_at=100.4)
     following.receive("a", Frame(answer, newer), 100.5)
-    assert not [one for one in following.take_outputs() if isinstance(one, LeaseExtended)], "votes do not block"
+    assert not [one for one in following.take_outputs() if isinstance(one, PublishLeaseExpiry)], "votes do not block"
 
 
 def test_lease_does_not_become_longer_and_is_not_handed_over_while_resources_end(loop: SentinelLoop) -> None:

@@ -240,7 +240,7 @@ def test_new_coordinator_hears_a_resting_peer_at_once_although_the_peer_has_no_n
 
     for _ in range(8):
         exchange.run(1)
-        assert loop.links.silent_peers(exchange.now + exchange.timings.heartbeat_s) == ()
+        assert loop.links.unreachable_peers(exchange.now + exchange.timings.heartbeat_s) == ()
 
 
 @pytest.mark.parametrize("node", [2, 3])

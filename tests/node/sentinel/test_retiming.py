@@ -6,7 +6,7 @@ import pytest
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Order, Peer
-from quorate.core.authority.timings import DEFAULT, HeartbeatTiming, effective_timings
+from quorate.core.authority.timings import DEFAULT_TIMINGS, HeartbeatTiming, effective_timings
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.loop import TIMINGS_CHANGE_DELAY_S, Send, SentinelLoop
 from quorate.wire.heartbeat import Frame
@@ -42,7 +42,7 @@ def suspects(loop: SentinelLoop, *, beats_ms: int, begin_s: float, until_s: floa
         if step % beats_ms == 0:
             loop.receive("a", alive(OTHER, now, step + 1), now)
         loop.tick(now)
-        if loop.links.silent_peers(now):
+        if loop.links.unreachable_peers(now):
             found.append(now)
     return found
 
@@ -72,8 +72,8 @@ def test_node_counts_as_silent_after_heartbeat_interval_times_threshold() -> Non
 
 @pytest.mark.conformance("MB-02")
 def test_each_peer_gets_heartbeats_at_its_own_interval_without_gaps() -> None:
-    paces = PeerTimings(DEFAULT.pace, {2: HeartbeatTiming(0.1, 0.3), 3: HeartbeatTiming(0.22, 1.1)})
-    loop = SentinelLoop(1, DEFAULT, session=1, boot_id="b", ended="", paces=paces, now=0.0)
+    paces = PeerTimings(DEFAULT_TIMINGS.pace, {2: HeartbeatTiming(0.1, 0.3), 3: HeartbeatTiming(0.22, 1.1)})
+    loop = SentinelLoop(1, DEFAULT_TIMINGS, session=1, boot_id="b", ended="", paces=paces, now=0.0)
     loop.peers = {2: ("a", "b"), 3: ("a",)}
     sent: dict[int, list[tuple[float, int]]] = {2: [], 3: []}
     now = 0.0
@@ -96,11 +96,11 @@ def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
     near, far = Peer(2, "2.x"), Peer(3, "3.x")
     loop = SentinelLoop(
         1,
-        DEFAULT,
+        DEFAULT_TIMINGS,
         session=1,
         boot_id="b",
         ended="",
-        paces=PeerTimings(DEFAULT.pace, {3: HeartbeatTiming(0.2, 1.2)}),
+        paces=PeerTimings(DEFAULT_TIMINGS.pace, {3: HeartbeatTiming(0.2, 1.2)}),
         now=0.0,
     )
     order = Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(near, far))
@@ -111,15 +111,15 @@ def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
     for step in range(200):
         now = step / 100
         loop.tick(now)
-        for peer in loop.links.silent_peers(now):
+        for peer in loop.links.unreachable_peers(now):
             found.setdefault(peer, now)
     assert found == {near: pytest.approx(0.3), far: pytest.approx(1.2)}
 
 
 def test_new_heartbeat_interval_of_a_peer_applies_after_all_nodes_know_it() -> None:
     loop = listening()
-    paces = PeerTimings(DEFAULT.pace, {2: HeartbeatTiming(0.05, 0.2)})
-    loop.set_timings(DEFAULT, 0.0, paces)
+    paces = PeerTimings(DEFAULT_TIMINGS.pace, {2: HeartbeatTiming(0.05, 0.2)})
+    loop.set_timings(DEFAULT_TIMINGS, 0.0, paces)
     assert loop.paces.of(2) == HeartbeatTiming(0.05, 0.3)
     assert suspects(loop, beats_ms=100, begin_s=0.0, until_s=1.0) == []
     assert suspects(loop, beats_ms=50, begin_s=1.0, until_s=4.0) == []

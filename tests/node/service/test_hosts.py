@@ -14,12 +14,12 @@ from in_memory.task_context import REPORT, GivenContext
 from loop_clock import pass_time
 
 from quorate.core.authority import purposes
-from quorate.core.authority.membership import HOST_WAIT_S, Membership
+from quorate.core.authority.membership import RESOURCE_HOST_WAIT_S, Membership
 from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import CommitRequest
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline
-from quorate.core.replication.replica import Open, ReplicaState, Seal
+from quorate.core.replication.replica import OpenReplica, ReplicaState, SealReplica
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
@@ -57,7 +57,9 @@ class Node:
         self.assignment = assignment
         self.heard: list[channel.Command] = []
         self.loop = DaemonDecisions(
-            Membership(2, FAST, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=lambda: 0.0, now=0.0
+            Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.b", now=0.0),
+            wall_s=lambda: 0.0,
+            now=0.0,
         )
         self.loop.on_report(
             dataclasses.replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True, epoch=1, coordinator=1))
@@ -101,7 +103,7 @@ class Node:
                     self.fleet.send_command(command)
                 case StoreRequest(request=CommitRequest(purpose=purposes.ReportGroups(), writes=writes)):
                     self.statuses += [decode(w.value, GroupStatus, w.key) for w in writes if isinstance(w, Put)]
-                case StoreRequest(request=CommitRequest(purpose=purposes.Join(), writes=writes)):
+                case StoreRequest(request=CommitRequest(purpose=purposes.RequestJoin(), writes=writes)):
                     self.joins += [w.key for w in writes if isinstance(w, Put)]
                 case NeedHost(host=host):
                     self.fleet.connection(host)
@@ -225,7 +227,7 @@ async def test_node_without_a_resource_host_asks_for_admission_after_the_limit(t
     async with restarted(tmp_path, {}) as node:
         node.down = True
         node.read_store()
-        node.now = 1.0 + HOST_WAIT_S
+        node.now = 1.0 + RESOURCE_HOST_WAIT_S
         node.step()
         assert node.joins == ["join/2"]
 
@@ -479,7 +481,7 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         node.read_store()
         node.loop.on_watch(Position(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
         await node.until_adopted()
-        for step in (Open(), Seal(number=1)):
+        for step in (OpenReplica(), SealReplica(number=1)):
             node.fleet.send_replica_order(ReplicaOrder(disk, step))
         node.fleet.prepare((disk,))
         node.fleet.send_command(BringOnline(disk, 9))

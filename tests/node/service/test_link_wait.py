@@ -13,7 +13,7 @@ from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import CommitRequest
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
@@ -107,7 +107,7 @@ def after_a_clean_stop() -> tuple[AuthorityView, Membership]:
     down = MemberRecord(node=1, state="down", incarnation="1.a", proof="released")
     view.update_key(keys.member(1), encode(down), 3)
     view.position = Position(1, 3)
-    return view, Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
+    return view, Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
 
 
 @pytest.mark.conformance("QU-25")
@@ -116,16 +116,16 @@ def test_node_that_prevents_quorum_asks_for_admission_but_never_forms_a_cluster(
     view, membership = after_a_clean_stop()
     membership.may_form = not prevented
     requests = {purpose for now in range(1, 60) for purpose in asked(membership, view, float(now))}
-    assert purposes.Join() in requests
-    assert (purposes.Form() in requests) is not prevented
+    assert purposes.RequestJoin() in requests
+    assert (purposes.FormCluster() in requests) is not prevented
 
 
 def test_node_can_ask_for_admission_but_not_form_a_cluster_before_links_are_up() -> None:
     view, membership = after_a_clean_stop()
     membership.links_up = False
     for now in (0.1, 1.0, 5.0):
-        assert asked(membership, view, now) == {purposes.Join()}
+        assert asked(membership, view, now) == {purposes.RequestJoin()}
     membership.links_up = True
-    assert purposes.Form() not in asked(membership, view, 5.0 + FAST.suspicion_s * 0.9)
-    asked(membership, view, 5.0 + FAST.suspicion_s)
-    assert purposes.Form() in asked(membership, view, 5.1 + FAST.suspicion_s)
+    assert purposes.FormCluster() not in asked(membership, view, 5.0 + FAST_TIMINGS.suspicion_s * 0.9)
+    asked(membership, view, 5.0 + FAST_TIMINGS.suspicion_s)
+    assert purposes.FormCluster() in asked(membership, view, 5.1 + FAST_TIMINGS.suspicion_s)

@@ -15,7 +15,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.control.cluster.quorum import set_quorum
 from quorate.control.groups import group as groups
-from quorate.core.programs.program_locks import MAX_LOCKS, ProgramLocks
+from quorate.core.programs.program_locks import MAX_LOCKS_PER_RESOURCE, ProgramLocks
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.node.service.program_requests import ProgramRequests
@@ -138,8 +138,8 @@ async def test_lock_is_given_only_when_all_hosts_have_reported_theirs(world: Nod
     refused = await node.ask("PUT", "/v1/locks/jobs", name="jobs")
     assert status(refused) == 409
     assert b"resource site has the lock jobs" in (refused or ProgramAnswer()).body
-    more = [status(await node.ask("PUT", f"/v1/locks/{number}")) for number in range(MAX_LOCKS)]
-    assert more == [204] * (MAX_LOCKS - 1) + [507]
+    more = [status(await node.ask("PUT", f"/v1/locks/{number}")) for number in range(MAX_LOCKS_PER_RESOURCE)]
+    assert more == [204] * (MAX_LOCKS_PER_RESOURCE - 1) + [507]
     assert status(await node.ask("PUT", "/v1/locks/jobs")) == 204, "the resource has this lock already"
     await world.assign("web", 1, number=2)
     assert status(await node.ask("DELETE", "/v1/locks")) == 204, "the end of a program is older than the assignment"

@@ -11,7 +11,7 @@ import pytest
 from in_memory.node_context import SmallNode
 
 from quorate.control.queries.networks import view_networks
-from quorate.core.network.discovery import discover
+from quorate.core.network.discovery import discover_networks
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -70,7 +70,7 @@ async def test_first_content_has_the_networks_that_were_named_at_creation(node: 
     written = await node.context.store.read(prefixes=keys.CACHED)
     view = ClusterView().copy_with_writes([(item.key, item.value) for item in written.items])
     assert [(one.name, one.role) for one in view_networks(view)] == [("a", "both"), ("front", "client")]
-    assert not discover(view).networks
+    assert not discover_networks(view).networks
 
 
 async def test_database_that_is_empty_at_a_later_start_is_reported_and_not_filled(

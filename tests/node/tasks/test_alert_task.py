@@ -21,7 +21,7 @@ from quorate.control.cluster.alert_receivers import (
     send_test_alert,
     show_receiver,
 )
-from quorate.core.alerts.cluster_alerts import HOLD_S
+from quorate.core.alerts.cluster_alerts import ALERT_DELAY_S
 from quorate.model import keys
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, error
@@ -71,7 +71,7 @@ async def test_problem_is_recorded_sent_and_its_result_recorded(tmp_path: Path) 
         clock = world.wall_time_s()
         context.wall_time_s = lambda: clock  # type: ignore[method-assign]
         assert not await task.update_alerts(0.0)
-        clock += HOLD_S["error"]
+        clock += ALERT_DELAY_S["error"]
         assert await task.update_alerts(60.0)
         await world.caught_up()
         world.alert_sender.problem = "no answer"

@@ -23,7 +23,7 @@ from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.pagination import UNPAGINATED_REQUEST
 from quorate.control.history.past_changes import diff_revisions, list_history
 from quorate.control.queries.status import cluster_status
-from quorate.core.housekeeping.history_retention import DAY_S
+from quorate.core.housekeeping.history_retention import SECONDS_PER_DAY
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupEntry
 from quorate.model.base import replace
@@ -65,9 +65,9 @@ async def test_old_changes_are_removed_from_the_history_with_their_previous_valu
     pruner = RetentionTask(context_of(world))
     for number in range(1, 6):
         await set_cluster(world, quarantine_threshold=number + 10)
-        world.now_s += DAY_S
+        world.now_s += SECONDS_PER_DAY
     await set_cluster(world, history_keep_days=3)
-    token = TokenRecord(created_at="", expires_s=int(world.now_s - 31 * DAY_S))
+    token = TokenRecord(created_at="", expires_s=int(world.now_s - 31 * SECONDS_PER_DAY))
     await world.put((keys.TOKEN + "h", token), (keys.TOKEN + "i", replace(token, expires_s=int(world.now_s))))
     await pruner.check()
     left = await list_history(world, UNPAGINATED_REQUEST, "")
@@ -89,7 +89,7 @@ async def test_old_changes_are_removed_from_the_history_with_their_previous_valu
 
 async def test_only_the_present_coordinator_removes_old_history(world: NodeInMemory) -> None:
     await set_cluster(world, quarantine_threshold=9)
-    world.now_s += 400 * DAY_S
+    world.now_s += 400 * SECONDS_PER_DAY
     follower = RetentionTask(context_of(world, leads=False))
     await follower.check()
 

@@ -16,8 +16,8 @@ from in_memory.task_context import GivenContext, logged
 from quorate.adapters.encryption import Keyring, generate_key
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.authority.timings import DEFAULT
-from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, wait_before_fencing_s
+from quorate.core.authority.timings import DEFAULT_TIMINGS
+from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, fencing_delay_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
@@ -79,7 +79,7 @@ class World:
     ) -> FencingTask:
         ticks = itertools.count()
         context = GivenContext(self.view, client or self.store.client("keeper"))
-        context.timings, context.heard_nodes, context.wait_for_step = DEFAULT, self.heard, stepped or self.look
+        context.timings, context.heard_nodes, context.wait_for_step = DEFAULT_TIMINGS, self.heard, stepped or self.look
         return FencingTask(context, self.agents, self.secret_keys, lambda: next(ticks) * TICK_S)
 
     async def fence(self, client: MemoryClient | None = None) -> bool:
@@ -225,10 +225,10 @@ async def test_a_node_that_clears_the_suspicion_is_never_switched_off() -> None:
 async def test_fencing_waits_for_the_end_of_the_lease_if_heartbeats_are_blocked() -> None:
     async with world(device("ipmi")) as made:
         target = FenceTarget(3, "3.a", SUSPICION.id)
-        assert wait_before_fencing_s(made.view, target, DEFAULT) == 2 * DEFAULT.store_commit_timeout_s
+        assert fencing_delay_s(made.view, target, DEFAULT_TIMINGS) == 2 * DEFAULT_TIMINGS.store_commit_timeout_s
         made.view.blocked_pairs = frozenset({(1, 3)})
-        assert wait_before_fencing_s(made.view, target, DEFAULT) == DEFAULT.lease_s
-        assert wait_before_fencing_s(made.view, FenceTarget(3, "3.a", ""), DEFAULT) == 0.0, "it is down already"
+        assert fencing_delay_s(made.view, target, DEFAULT_TIMINGS) == DEFAULT_TIMINGS.lease_s
+        assert fencing_delay_s(made.view, FenceTarget(3, "3.a", ""), DEFAULT_TIMINGS) == 0.0, "it is down already"
 
 
 @pytest.mark.parametrize("sign", ["heartbeat", "request"])

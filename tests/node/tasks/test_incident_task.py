@@ -15,7 +15,7 @@ from quorate.control.execution.pagination import PageRequest
 from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.history.past_changes import list_history, show_change
-from quorate.core.incidents.planned_moves import QUIET_S
+from quorate.core.incidents.planned_moves import MOVE_QUIET_PERIOD_S
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
@@ -76,7 +76,7 @@ async def move_web(world: NodeInMemory, *followers: Follower) -> int:
     await world.report_desired_states("web")
     see(101.5, keys.status_group(2, group))
     for follower in followers:
-        follower.now_s += QUIET_S
+        follower.now_s += MOVE_QUIET_PERIOD_S
     return asked
 
 

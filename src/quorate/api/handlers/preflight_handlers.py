@@ -12,7 +12,7 @@ from quorate.control.groups.already_running import RunningProbeResult
 from quorate.control.groups.replicated_disks import disks_by_device
 from quorate.control.groups.value_preflight import preflight_problems, properties_for_preflight
 from quorate.control.queries import can_run as checks
-from quorate.core.placement.replicas import possible_nodes
+from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -58,7 +58,7 @@ async def check_properties(
     ):
         return []
     preflight = PreflightRequest(type=manifest.name, properties=values, is_patient=True)
-    owners = possible_nodes(view, current) if current is not None else sorted(view.nodes)
+    owners = possible_owner_nodes(view, current) if current is not None else sorted(view.nodes)
     nodes = [view.nodes[node].record for node in owners if node in view.authority.up()]
     responses = dict.fromkeys(owners) | await _query_nodes(call, preflight, nodes)
     return preflight_problems(view, manifest, responses, is_new=current is None)

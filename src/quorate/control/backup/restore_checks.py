@@ -27,7 +27,7 @@ from quorate.control.groups.placement_warnings import time_zone_problems
 from quorate.control.groups.resource_definition import validate_resource_spec, with_type_requirements
 from quorate.core.housekeeping.backup_schedule import schedule_problems
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.fault_domains import path_of
+from quorate.core.view.fault_domains import node_domain_names
 from quorate.model import keys
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.checkpoint import CHUNK_BYTES, MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState
@@ -113,7 +113,9 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
             found += time_zone_problems(wanted.cluster)
         yield from _with_location_prefix("cluster", found)
     for node in wanted.nodes:
-        found = [one for name in (node.name, *path_of(node)) for one in name_problems(name, "name", host=True)]
+        found = [
+            one for name in (node.name, *node_domain_names(node)) for one in name_problems(name, "name", host=True)
+        ]
         yield from _with_location_prefix(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
     domains = wanted.fault_domains.domains if wanted.fault_domains is not None else {}
     for domain in domains.values():

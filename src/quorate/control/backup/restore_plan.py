@@ -26,7 +26,7 @@ from quorate.control.groups.checkpoints import checkpoint_deletions, resource_da
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.fault_domains import created_domains
+from quorate.core.view.fault_domains import configured_domains
 from quorate.model import keys
 from quorate.model.backup.restore import RestoreItem
 from quorate.model.base import MutableState, Value, replace
@@ -375,8 +375,8 @@ def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
         )
         unit.guards.append(guard(key, view.nodes[current.node]))
         unit.writes.append(put(key, restored))
-    tree = wanted.fault_domains or created_domains(view)
-    before, after = created_domains(view).domains, tree.domains
+    tree = wanted.fault_domains or configured_domains(view)
+    before, after = configured_domains(view).domains, tree.domains
     for name, one in sorted((before | after).items()):
         if name not in before or name not in after:
             unit.items.append(

@@ -25,8 +25,8 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error, unknown_value_error
 from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
-from quorate.core.alerts.cluster_alerts import MAX_TRIES, covering_alerts
-from quorate.core.membership.versions import level_problems
+from quorate.core.alerts.cluster_alerts import MAX_DELIVERY_ATTEMPTS, covering_alerts
+from quorate.core.membership.versions import functional_level_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -79,7 +79,7 @@ def create_receiver(
     settings = {field: getattr(request, field) for field in RECEIVER_SETTING_NAMES}
     receiver = AlertReceiver(name=request.name, since_s=change_context.at_s, **settings)
     problems = name_problems(request.name, "name") + receiver_problems(receiver, request.secrets)
-    problems += level_problems(view, "alert receiver", filter(settings.get, settings))
+    problems += functional_level_problems(view, "alert receiver", filter(settings.get, settings))
     if request.name.casefold() in view.alert_receivers:
         problems.append(name_in_use_error("alert_receiver", request.name, "name"))
     if problems:
@@ -166,7 +166,7 @@ def change_receiver(
     new_secrets = {**dict.fromkeys(unused), **request.secrets}
     secrets = {**dict.fromkeys(receiver.secrets, ""), **new_secrets}
     problems = receiver_problems(changed, [one for one, value in secrets.items() if value is not None])
-    problems += level_problems(view, "alert receiver", filter(given.get, given))
+    problems += functional_level_problems(view, "alert receiver", filter(given.get, given))
     if problems:
         raise Refused(problems)
     changed = with_secrets(changed, new_secrets, change_context)
@@ -255,7 +255,7 @@ def _delivery(view: ClusterView, name: str, delivery: Delivery) -> AlertDelivery
     known = view.alert_receivers.get(name)
     return AlertDelivery(
         receiver=known.record.name if known is not None else name,
-        result="sent" if not delivery.tries else "given_up" if delivery.tries >= MAX_TRIES else "waiting",
+        result="sent" if not delivery.tries else "given_up" if delivery.tries >= MAX_DELIVERY_ATTEMPTS else "waiting",
         problem=delivery.problem,
     )
 

@@ -16,7 +16,7 @@ from quorate.control.execution.change import (
 from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import cache_freshness, format_rfc3339
-from quorate.core.eligibility.checks import check_report, groups_that_need
+from quorate.core.eligibility.checks import check_report, groups_requiring_check
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -100,7 +100,7 @@ def change_check(
 def delete_check(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Delete a node health check. Raises Refused if a group still requires it."""
     spec, key = find_check(view, name), keys.SPEC_CHECK + name.casefold()
-    if groups := groups_that_need(view, name):
+    if groups := groups_requiring_check(view, name):
         raise Refused(
             [error("check_in_use", where="check", check=spec.name, groups=", ".join(groups), group=groups[0])]
         )
@@ -128,7 +128,9 @@ def show_check(context: Context, name: str) -> CheckView:
     """Return one node health check, with its result on each node. Raises Refused if the name is unknown."""
     view, spec = context.view, find_check(context.view, name)
     nodes = tuple(_result(view, name, node) for node in sorted(view.nodes))
-    return CheckView(name=spec.name, groups=groups_that_need(view, name), nodes=nodes, **check_settings_dict(spec))
+    return CheckView(
+        name=spec.name, groups=groups_requiring_check(view, name), nodes=nodes, **check_settings_dict(spec)
+    )
 
 
 def _result(view: ClusterView, check: str, node: int) -> CheckOnNode:

@@ -13,7 +13,13 @@ from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.fault_domains import Domains, created_domains, domain_path, fault_domains, path_of
+from quorate.core.view.fault_domains import (
+    FaultDomainsByName,
+    configured_domains,
+    domain_path,
+    fault_domains,
+    node_domain_names,
+)
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -155,7 +161,7 @@ def import_fault_domains(
     return replace(change, result=replace(change.result, warnings=tuple(_import_warnings(view, domains, places))))
 
 
-def _import_warnings(view: ClusterView, domains: Domains, places: FaultDomainByNode) -> Iterator[Problem]:
+def _import_warnings(view: ClusterView, domains: FaultDomainsByName, places: FaultDomainByNode) -> Iterator[Problem]:
     previous = fault_domains(view)
     if deleted := [f"{previous[key].kind} {previous[key].name}" for key in sorted(previous.keys() - domains.keys())]:
         yield warning("fault_domains_deleted", where="domains", names=", ".join(deleted))
@@ -176,19 +182,19 @@ def restore_fault_domains(
 
 
 def _innermost_domains(view: ClusterView) -> dict[int, str]:
-    return {node: next(reversed(path_of(known.record)), "") for node, known in sorted(view.nodes.items())}
+    return {node: next(reversed(node_domain_names(known.record)), "") for node, known in sorted(view.nodes.items())}
 
 
-def _persistent_domains(view: ClusterView, domains: Domains, changed: str = "") -> Domains:
+def _persistent_domains(view: ClusterView, domains: FaultDomainsByName, changed: str = "") -> FaultDomainsByName:
     """Return the fault domains that persist even without nodes: the stored ones, and `changed` with its parents."""
-    stay = created_domains(view).domains.keys() | {one.name.casefold() for one in domain_path(domains, changed)}
+    stay = configured_domains(view).domains.keys() | {one.name.casefold() for one in domain_path(domains, changed)}
     return {key: one for key, one in domains.items() if key in stay}
 
 
 def _build_transaction(
     view: ClusterView,
-    domains: Domains,
-    kept: Domains,
+    domains: FaultDomainsByName,
+    kept: FaultDomainsByName,
     places: FaultDomainByNode,
     change_context: ChangeContext,
     verb: str,
@@ -196,7 +202,7 @@ def _build_transaction(
 ) -> Transaction[ChangeResult]:
     done = ChangeResult(id=name, name=name)
     tree = FaultDomainTree(domains=dict(sorted(kept.items())))
-    writes = [put(keys.SPEC_FAULT_DOMAINS, tree)] if tree != created_domains(view) else []
+    writes = [put(keys.SPEC_FAULT_DOMAINS, tree)] if tree != configured_domains(view) else []
     for node, place in places.items():
         known = view.nodes[node].record
         placed = with_fault_domains(known, domain_path(domains, place))
@@ -218,21 +224,21 @@ def with_fault_domains(node: NodeSpec, path: Iterable[FaultDomain]) -> NodeSpec:
     return replace(node, site=site, fault_domain=tuple(one.name for one in path if one.kind != "site"))
 
 
-def _require(domains: Domains, name: str) -> FaultDomain:
+def _require(domains: FaultDomainsByName, name: str) -> FaultDomain:
     found = domains.get(name.casefold())
     if found is None:
         raise Refused([unknown_name_error("fault domain", name, [one.name for one in domains.values()], "name")])
     return found
 
 
-def _name_problems(domains: Domains, one: FaultDomain, where: str = "name") -> list[Problem]:
+def _name_problems(domains: FaultDomainsByName, one: FaultDomain, where: str = "name") -> list[Problem]:
     problems = name_problems(one.name, where, host=True)
     if one.name.casefold() in domains:
         problems.append(name_in_use_error("fault domain", one.name, where))
     return problems
 
 
-def validate_parent_domain(domains: Domains, one: FaultDomain, where: str = "parent") -> list[Problem]:
+def validate_parent_domain(domains: FaultDomainsByName, one: FaultDomain, where: str = "parent") -> list[Problem]:
     """Return a problem if a fault domain's parent is missing, unknown or of the wrong kind, else an empty list."""
     if not one.parent:
         return [error("chassis_without_rack", where=where, name=one.name)] if one.kind == "chassis" else []

@@ -11,7 +11,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_title
+from quorate.core.view.reasons import node_label
 from quorate.model import keys
 from quorate.model.cluster.nodes import EvictedNode
 from quorate.model.problems import Problem, Refused, error, warning
@@ -80,5 +80,5 @@ def key_rotation_warnings(view: ClusterView) -> list[Problem]:
     step, node_in_turn = KEY_STEPS.index(known.record.step) + 1, known.record.node_in_turn
     if node_in_turn == QUORUM_VOTER:
         return [warning("witness_keys_being_replaced", where="cluster", step=step)]
-    place = node_title(view, node_in_turn) if node_in_turn is not None else "all nodes"
+    place = node_label(view, node_in_turn) if node_in_turn is not None else "all nodes"
     return [warning("keys_being_replaced", where="cluster", step=step, place=place)]

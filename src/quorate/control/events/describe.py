@@ -13,7 +13,7 @@ from quorate.control.events.describe_configuration import SpecEventDetector
 from quorate.control.events.describe_networks import NetworkEventDetector, affects_networks
 from quorate.control.events.event import ClusterEvent, EventData
 from quorate.control.execution.group_state import last_group_status
-from quorate.core.incidents.planned_moves import moves_sentence
+from quorate.core.incidents.planned_moves import describe_moves
 from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name, proof_sentence
@@ -171,7 +171,7 @@ class EventDetector:
     def _describe_moves(self, view: ClusterView) -> Iterator[ClusterEvent]:
         now = {revision: known.record.total for revision, known in view.planned_moves.items()}
         for revision in sorted(revision for revision, total in now.items() if self._moves.get(revision) != total):
-            params = {"summary": moves_sentence(view, view.planned_moves[revision].record)}
+            params = {"summary": describe_moves(view, view.planned_moves[revision].record)}
             yield ClusterEvent("moves_ended", "cluster", {"revision": revision, "groups": now[revision]}, params)
         self._moves = now
 

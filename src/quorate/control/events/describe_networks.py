@@ -11,7 +11,7 @@ from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.lookup import interface_name
 from quorate.core.network.network_state import NetworkStatus, network_statuses
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_title
+from quorate.core.view.reasons import node_label
 from quorate.model import keys
 from quorate.model.cluster.topology import InterfaceState, NetworkSpec, NetworkState
 
@@ -68,7 +68,7 @@ class NetworkEventDetector:
             data = {"state": interface.state, "former": previous, "node": interface.node}
             params = {
                 "network": found.network.name,
-                "nodes": ", ".join(node_title(view, node) for node in interface.unreachable),
+                "nodes": ", ".join(node_label(view, node) for node in interface.unreachable),
             }
             if interface.state == "unreachable" and interface.unreachable:
                 yield ClusterEvent("interface_state.unreachable", name, data, params)

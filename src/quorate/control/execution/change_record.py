@@ -14,7 +14,7 @@ from typing import Final, TypeVar
 from quorate.control.execution.change import Transaction, put
 from quorate.control.execution.specs import cached_spec, diff_object, spec_class_of, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.fault_domains import created_domains
+from quorate.core.view.fault_domains import configured_domains
 from quorate.model import keys
 from quorate.model.base import Value, decode, replace
 from quorate.model.cluster.enrolment import AuditRecord
@@ -49,7 +49,7 @@ def with_undo_record(view: ClusterView, change: Transaction[A]) -> Transaction[A
         if write.key == keys.SPEC_QUORUM:  # without a record, the default settings apply
             before = spec_to_dict(view.quorum_spec)
         elif write.key == keys.SPEC_FAULT_DOMAINS:
-            before = spec_to_dict(created_domains(view))
+            before = spec_to_dict(configured_domains(view))
         after = spec_to_dict(decode(write.value, found[1], write.key)) if isinstance(write, Put) else None
         if before == after:
             continue

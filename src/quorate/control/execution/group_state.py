@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Container
 
 from quorate.core.failover.clones import may_be_active
-from quorate.core.failover.initial_data import CREATING, creates_initial_data
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, is_creating_initial_data
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -104,13 +104,14 @@ def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
         return ResourceStatus(state="offline", detail="its owner has no lease")
     if owner.record.state == "up" and owner.record.incarnation == assignment.incarnation:
         status = resource_status(view, resource)
-        is_new = status.state == "offline" and creates_initial_data(view, resource)
-        return replace(status, state="starting", detail=CREATING) if is_new else status
-    needed_proof = missing_proof(view, resource.group)
+        is_new = status.state == "offline" and is_creating_initial_data(view, resource)
+        return replace(status, state="starting", detail=CREATING_DATA_MESSAGE) if is_new else status
+    needed_proof = fencing_shortfall(view, resource.group)
     if needed_proof is None:
         return ResourceStatus(state="offline", detail="its owner has failed")
     return ResourceStatus(
-        state="failed", detail=f"its owner has failed; the group waits for the proof {needed_proof.required_level!r}"
+        state="failed",
+        detail=f"its owner has failed; the group waits for the proof {needed_proof.required_proof_level!r}",
     )
 
 

@@ -233,7 +233,7 @@ def duplicate_node_problems(view: ClusterView) -> list[Problem]:
     claimed = {
         node
         for reporter in view.authority.up()
-        if view.authority.hears(reporter) is not None
+        if view.authority.reachable_peers(reporter) is not None
         for node in view.paths[reporter].record.duplicate_nodes
         if node in view.nodes
     }

@@ -19,16 +19,16 @@ from quorate.control.execution.group_state import (
     resource_status,
 )
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.failover.clones import obstacle_to_stop
-from quorate.core.failover.decide import decide
-from quorate.core.failover.initial_data import initial_data_failed, initial_data_wait
-from quorate.core.failover.limit import counted_failovers, failover_limit
-from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstacle
+from quorate.core.failover.clones import instance_stop_blocker
+from quorate.core.failover.decide import decide_group
+from quorate.core.failover.initial_data import has_initial_data_failed, initial_data_wait_reason
+from quorate.core.failover.limit import failover_limit, uncleared_failovers
+from quorate.core.membership.eviction_steps import unmovable_groups, vote_removal_obstacle
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.light_witness_view import is_record_settled
+from quorate.core.quorum.light_witness_view import is_record_converged
 from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
-from quorate.core.view.clones import groups_that_need, instance_health, is_clone_instance, working_nodes
+from quorate.core.view.clones import dependent_group_names, healthy_instance_nodes, instance_health, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.cluster.nodes import NodeSpec
@@ -112,14 +112,14 @@ def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondi
 
 def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
     spec = view.groups[stored_id(group)].record
-    decided = decide(PlacementState(view), spec, DecisionTime(0.0))
+    decided = decide_group(PlacementState(view), spec, DecisionTime(0.0))
     instances = [group] if is_clone_instance(group) else view.assigned_ids(group)
     if decided.decisions or spec.id in view.assignments or not is_intent_acknowledged(view, spec.id):
         return "pending"
     found = {instance_health(view, instance) for instance in instances}
     if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
         return "pending"
-    is_enough = not is_clone_instance(group) and len(working_nodes(view, group)) >= spec.copies
+    is_enough = not is_clone_instance(group) and len(healthy_instance_nodes(view, group)) >= spec.copies
     return "done" if is_enough or ("works" in found and "failed" not in found) else "failed"
 
 
@@ -285,7 +285,7 @@ def until_node_drained(node: int) -> WaitCondition:
 def _cannot_leave(view: ClusterView, group: str) -> bool:
     now = view.assignments[group].record
     if is_clone_instance(group):
-        return now.phase == "run" and obstacle_to_stop(view, now, Reason(code="node_draining")) is not None
+        return now.phase == "run" and instance_stop_blocker(view, now, Reason(code="node_draining")) is not None
     return (
         not now.is_moving
         and rank_nodes(view, view.groups[group].record, "move", without=frozenset({now.owner})).best is None
@@ -293,7 +293,7 @@ def _cannot_leave(view: ClusterView, group: str) -> bool:
 
 
 def _needs(view: ClusterView, group: str, instance: str) -> bool:
-    return not is_clone_instance(group) and view.groups[group].record.name in groups_that_need(view, instance)
+    return not is_clone_instance(group) and view.groups[group].record.name in dependent_group_names(view, instance)
 
 
 def groups_owned_by(view: ClusterView, node: int) -> list[str]:
@@ -315,7 +315,7 @@ def until_node_evicted(node: int) -> WaitCondition:
             return "failed"  # the eviction was canceled
         moving = any(view.assignments[group].record.is_moving for group in groups_owned_by(view, node))
         stuck = not eviction.force and not moving and node in view.authority.up() and bool(unmovable_groups(view, node))
-        return "failed" if stuck or vote_obstacle(view, node) else "pending"
+        return "failed" if stuck or vote_removal_obstacle(view, node) else "pending"
 
     return check
 
@@ -364,15 +364,15 @@ def _has_failed_permanently(view: ClusterView, group: str) -> bool:
         return False
     if not is_intent_acknowledged(view, group):
         return False  # the owner has not seen the latest request yet, so the failure is older
-    if (why := initial_data_wait(view, assignment)) is not None and why.code == "data_on_several_nodes":
+    if (why := initial_data_wait_reason(view, assignment)) is not None and why.code == "data_on_several_nodes":
         return True  # only an administrator can choose between them
-    if initial_data_failed(view, assignment):
+    if has_initial_data_failed(view, assignment):
         return True
     status = view.group_status(assignment)
     if status is None:
         return False
     if status.gives_up is not None:
-        is_at_limit = len(counted_failovers(view, assignment)) >= failover_limit(view, view.groups[group].record)
+        is_at_limit = len(uncleared_failovers(view, assignment)) >= failover_limit(view, view.groups[group].record)
         return is_at_limit or len(view.authority.up()) < 2
     members = view.resources_of.get(group, {}).values()
     intent = view.intent(group)
@@ -409,7 +409,7 @@ def are_votes_settled(view: ClusterView) -> bool:
     nodes = all(
         known.record.votes == int(may_vote(node, vote_state)) for node, known in _nodes_to_wait_for(view).items()
     )
-    return not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and is_record_settled(view)
+    return not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and is_record_converged(view)
 
 
 def until_quorum_settled() -> WaitCondition:

@@ -7,7 +7,7 @@ from quorate.control.execution.group_state import assignment_of, is_group_offlin
 from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, guard_intent
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
-from quorate.core.fencing.required_proof import missing_proofs_for_loss
+from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
@@ -59,7 +59,7 @@ def adopt_data(
         problems.append(error("adoption_on_other_node", where="node", node=node.name, group=group.name, why=why))
     if not _is_stopped(view, group.id):
         problems.append(error("adoption_while_running", where="group", group=group.name))
-    for needed in missing_proofs_for_loss(view, group.id):
+    for needed in unfenced_primaries(view, group.id):
         previous = node_name(view, needed.node)
         problems.append(error("former_primary_may_run", where="group", group=group.name, node=previous))
     if node is None or problems:

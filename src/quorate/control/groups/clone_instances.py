@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.lookup import guard_group, guard_intent
-from quorate.core.explain.remedies import steps_to_accept_group
+from quorate.core.explain.remedies import steps_to_make_nodes_eligible
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import instance_health, is_clone_instance
@@ -30,7 +30,7 @@ def start_instance(
     if node.node not in intent.stopped_on and instance_health(view, instance) == "works":
         return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
     if instance not in view.groups and (why := placement_violation(view, group, node.node, runs=True)) is not None:
-        steps = "; ".join(steps_to_accept_group(PlacementState(view), group, [why])) or "remove this cause first"
+        steps = "; ".join(steps_to_make_nodes_eligible(PlacementState(view), group, [why])) or "remove this cause first"
         reason = format_reason(view, why)
         raise Refused(
             [error("copy_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]

@@ -11,7 +11,7 @@ from quorate.control.execution.group_state import display_status, resource_statu
 from quorate.control.execution.lookup import find_group, find_or_refuse, find_resource
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.groups.resource_definition import change_resource
-from quorate.core.explain.impact import impact_of
+from quorate.core.explain.impact import offline_impact_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import Expression, format_dependency, providers
@@ -85,7 +85,7 @@ def show_offline_impact(context: ReadContext, name: str) -> ImpactView:
     members = view.resources_of.get(spec.group, {})
     online = frozenset(own for own, member in members.items() if resource_status(view, member).state == "online")
     assumed = spec.id not in online
-    found = impact_of(members, frozenset(members) if assumed else online, spec.id)
+    found = offline_impact_of(members, frozenset(members) if assumed else online, spec.id)
     return ImpactView(
         resource=spec.name,
         group=view.groups[spec.group].record.name,

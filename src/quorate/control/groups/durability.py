@@ -8,7 +8,12 @@ from typing import Any, Final
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.explain.commits import missing_standbys
-from quorate.core.placement.replicas import durability_policy_of, is_primary_running, possible_nodes, replica_nodes
+from quorate.core.placement.replicas import (
+    durability_policy_of,
+    is_primary_running,
+    possible_owner_nodes,
+    replica_nodes,
+)
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -78,7 +83,7 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
     policy, assignment = durability_policy_of(view, spec), assignment_of(view, spec.group)
     where, group = "common.never_primary_nodes", view.groups[spec.group].record.name
     newly_barred = policy.never_primary - durability_policy_of(view, before).never_primary if before is not None else ()
-    if policy.never_primary and policy.never_primary >= set(possible_nodes(view, spec)):
+    if policy.never_primary and policy.never_primary >= set(possible_owner_nodes(view, spec)):
         yield error("no_node_for_primary", where=where)
     elif assignment is not None and assignment.owner in newly_barred and is_primary_running(view, spec):
         yield error("never_primary_is_primary", where=where, node=node_name(view, assignment.owner), group=group)

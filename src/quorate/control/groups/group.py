@@ -38,13 +38,18 @@ from quorate.control.groups.requirements import (
     resource_start_problems,
 )
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.failover.failed_check import failed_check_on
+from quorate.core.failover.failed_check import blocking_failed_check
 from quorate.core.failover.replica_reports import replica_reports
-from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
+from quorate.core.fencing.required_proof import fencing_shortfall, unfenced_primaries
 from quorate.core.placement.choose import choose_node, placement_violation
-from quorate.core.placement.filters import CONSTRAINT_CODES, INSTANCE_CODES, requirements_of, violated_constraint
+from quorate.core.placement.filters import (
+    CLONE_INSTANCE_REASON_CODES,
+    CONSTRAINT_REASON_CODES,
+    requirements_of,
+    violated_constraint,
+)
 from quorate.core.placement.state import EVACUATION_CODES, PlacementState
-from quorate.core.view.clones import working_nodes
+from quorate.core.view.clones import healthy_instance_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
@@ -60,7 +65,7 @@ from quorate.model.text.formatting import readable
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 
-IGNORED_OWNER_REASON_CODES: Final = EVACUATION_CODES | INSTANCE_CODES | {"node_in_maintenance"}
+IGNORED_OWNER_REASON_CODES: Final = EVACUATION_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
 """Codes of placement obstacles that do not make `owner_problems` refuse to start a group.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
@@ -112,7 +117,7 @@ def change_group(
     changed = replace(spec, **fields)
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    needed_proof = next(filter(None, (missing_proof(view, own) for own in view.assigned_ids(spec.id))), None)
+    needed_proof = next(filter(None, (fencing_shortfall(view, own) for own in view.assigned_ids(spec.id))), None)
     if needed_proof is not None and changed.required_proof != spec.required_proof:
         node, where = node_name(view, needed_proof.node), "properties.required_proof"
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
@@ -223,7 +228,9 @@ def start_group(
     if instance is not None:
         return start_instance(view, *instance, change_context)
     intent = view.intent(spec.id)
-    is_whole = not intent.stopped_on and len(working_nodes(view, spec.id)) == len(view.instances.get(spec.id, ()))
+    is_whole = not intent.stopped_on and len(healthy_instance_nodes(view, spec.id)) == len(
+        view.instances.get(spec.id, ())
+    )
     if intent.persistent_state and not intent.own_states and state_of_group(view, spec.id) == "online" and is_whole:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     wanted = replace(
@@ -249,7 +256,9 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
         return None
     owner = known.record.owner
     found, placement_state = _owner_violation(view, spec, owner), PlacementState(view, change_context.at_s)
-    if (found is None or found.code not in CONSTRAINT_CODES) and failed_check_on(placement_state, spec, owner) is None:
+    if (found is None or found.code not in CONSTRAINT_REASON_CODES) and blocking_failed_check(
+        placement_state, spec, owner
+    ) is None:
         return None
     best, _ = choose_node(placement_state, spec, "move", owner=owner, without=frozenset({owner}), runs=True)
     if best is None or view.intent(spec.id).move is not None:
@@ -365,7 +374,7 @@ def _accepted_loss(
         return None
     if not found.positions:
         problems.append(error("no_replica_answered", where="group", group=spec.name))
-    for needed in missing_proofs_for_loss(view, spec.id):
+    for needed in unfenced_primaries(view, spec.id):
         node = node_name(view, needed.node)
         problems.append(error("former_primary_may_run", where="group", group=spec.name, node=node))
     return AcceptedLoss(number=known.record.number, author=change_context.author, reason=change_context.reason)

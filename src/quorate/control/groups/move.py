@@ -15,8 +15,8 @@ from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import group_locked_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.explain.commits import missing_standbys_after_move
-from quorate.core.explain.remedies import steps_to_accept_group
-from quorate.core.failover.failed_check import failed_check_on
+from quorate.core.explain.remedies import steps_to_make_nodes_eligible
+from quorate.core.failover.failed_check import blocking_failed_check
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.choose import placement_violation, rank_nodes
 from quorate.core.placement.replicas import is_primary_running
@@ -49,7 +49,7 @@ def move_group(
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     elif target is not None:
         placement_state = PlacementState(view, change_context.at_s)
-        found = placement_violation(placement_state, spec, target.node) or failed_check_on(
+        found = placement_violation(placement_state, spec, target.node) or blocking_failed_check(
             placement_state, spec, target.node
         )
         if found is not None and not request.queue:
@@ -61,7 +61,7 @@ def move_group(
         if placement.best is None:
             others = [reason for reason in placement.against if reason.node != assignment.owner]
             reasons = "; ".join(format_reason(view, reason) for reason in others)
-            steps = "; or ".join(steps_to_accept_group(placement_state, spec, others))
+            steps = "; or ".join(steps_to_make_nodes_eligible(placement_state, spec, others))
             if not others:
                 problems.append(error("no_other_node", where="group", group=spec.name))
             elif steps:

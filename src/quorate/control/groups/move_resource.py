@@ -12,7 +12,7 @@ from quorate.control.execution.lookup import find_group, find_resource, guard_gr
 from quorate.control.execution.names import name_in_use_error
 from quorate.control.groups.requirements import singleton_problems
 from quorate.control.groups.resource_maintenance import maintenance_except
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -97,7 +97,7 @@ def _owner_problems(view: ClusterView, source: GroupSpec, target: GroupSpec) -> 
     """Return a problem if the two groups are not on the same node, or if their node is not up (RS-09)."""
     source_assignment, target_assignment = assignment_of(view, source.id), assignment_of(view, target.id)
     for group in (source, target):
-        if missing_proof(view, group.id) is not None:
+        if fencing_shortfall(view, group.id) is not None:
             return [error("group_end_unproven", where="group", group=group.name)]
     owners = {known.owner if known is not None else 0 for known in (source_assignment, target_assignment)}
     for group, known in ((source, source_assignment), (target, target_assignment)):

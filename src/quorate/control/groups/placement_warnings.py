@@ -5,7 +5,7 @@ from __future__ import annotations
 import zoneinfo
 
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.filters import INSTANCE_CODES, OTHER_GROUP_CODES
+from quorate.core.placement.filters import CLONE_INSTANCE_REASON_CODES, INTER_GROUP_REASON_CODES
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
@@ -59,7 +59,7 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     if not has_rules or known is None or known.record.phase != "run" or not wants_online(view.intent(spec.id)):
         return []
     found = placement_violation(placement_state, spec, known.record.owner)
-    if found is None or found.code not in OTHER_GROUP_CODES - INSTANCE_CODES | {"label_missing"}:
+    if found is None or found.code not in INTER_GROUP_REASON_CODES - CLONE_INSTANCE_REASON_CODES | {"label_missing"}:
         return []
     reason = format_reason(view, found)
     return [warning("rule_broken", where=f"group.{spec.name}", group=spec.name, reason=reason)]

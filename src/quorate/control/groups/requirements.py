@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from quorate.control.execution.group_state import display_status
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import command_to_set_secret, describe_secret
-from quorate.core.eligibility.missing_types import has_type_somewhere
+from quorate.core.eligibility.missing_types import is_type_on_any_node
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.problems import Problem, error
@@ -25,7 +25,7 @@ from quorate.model.resources.workload import ResourceSpec
 def resource_start_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
     """Return the problems that prevent a resource from starting, such as invalid properties or missing secrets."""
     manifest, where = types.find(resource.type), f"resource.{view.resource_name(resource)}"
-    if manifest is None and has_type_somewhere(view, resource.type):
+    if manifest is None and is_type_on_any_node(view, resource.type):
         return []  # the owner checks the resource when it starts it
     if manifest is None:
         return [

@@ -32,7 +32,7 @@ from quorate.control.groups.requirements import plaintext_secret_problems, singl
 from quorate.control.groups.secret_properties import non_secret_property_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.explain.health_check import stale_check_warnings
-from quorate.core.membership.versions import level_problems
+from quorate.core.membership.versions import functional_level_problems
 from quorate.core.timings.timing_advice import lease_choice_warnings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -145,7 +145,7 @@ def create_resource(
         request = replace(request, properties=parse_private_properties(manifest, named))
         if refusals := non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
-        problems += level_problems(view, manifest.name, request.properties)
+        problems += functional_level_problems(view, manifest.name, request.properties)
         problems += check_properties(manifest, request.properties, encrypted=later_secrets, common=_COMMON_NAMES)
         problems += singleton_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name) + _outdated_type_problems(view, request.type, manifest)
@@ -227,7 +227,7 @@ def change_resource(
         request = replace(request, properties=parse_private_properties(manifest, named))
         if refusals := non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
-        problems += level_problems(view, manifest.name, request.properties)
+        problems += functional_level_problems(view, manifest.name, request.properties)
         # A secret can be removed even if a newer version of the type no longer has this property.
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}

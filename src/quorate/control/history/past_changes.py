@@ -17,8 +17,8 @@ from quorate.control.execution.executor import read_store
 from quorate.control.execution.lookup import find_group, find_resource, parse_uint
 from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.specs import diff_object, spec_class_of, spec_to_dict
-from quorate.core.drills import drill_sentence
-from quorate.core.incidents.planned_moves import moves_sentence
+from quorate.core.drills import describe_drill_outcome
+from quorate.core.incidents.planned_moves import describe_moves
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -252,8 +252,8 @@ async def list_history(context: Context, page: PageRequest, about: str, text: st
 def _operation_outcome(view: ClusterView, change_id: str, revision: int) -> str:
     moves, drill = view.planned_moves.get(revision), view.drills.get(change_id)
     if drill is not None:
-        return drill_sentence(drill.record)
-    return moves_sentence(view, moves.record) if moves is not None else ""
+        return describe_drill_outcome(drill.record)
+    return describe_moves(view, moves.record) if moves is not None else ""
 
 
 def _revision_of(snapshot: StoreSnapshot, id_or_revision: str) -> int:

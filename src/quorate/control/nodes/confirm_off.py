@@ -13,8 +13,8 @@ from __future__ import annotations
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.fencing.required_proof import groups_that_need_proof
-from quorate.core.network.blocked_heartbeats import possibly_down
+from quorate.core.fencing.required_proof import groups_needing_fencing
+from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -36,7 +36,7 @@ def confirm_node_off(
     member = view.authority.members.get(node.node)
     record = member.record if member is not None else None
     done = ChangeResult(id=str(node.node), name=node.name)
-    waits = bool(groups_that_need_proof(view, node.node))
+    waits = bool(groups_needing_fencing(view, node.node))
     if member is None or record is None or (record.state != "up" and not waits):
         return no_change(replace(done, changed=False))  # nothing waits for this confirmation
     problems: list[Problem] = []
@@ -78,7 +78,7 @@ def _alive_problems(
 
 def _is_up_without_heartbeats(view: ClusterView, node: int) -> bool:
     """Return True if the node has long kept its membership although its heartbeats are lost, so it must be alive."""
-    return node not in possibly_down(view) and any(sender == node for _, sender in view.blocked_pairs)
+    return node not in possibly_down_nodes(view) and any(sender == node for _, sender in view.blocked_pairs)
 
 
 def _receives_heartbeats(view: ClusterView, receiver: int, sender: int) -> bool:

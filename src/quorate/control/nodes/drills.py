@@ -14,7 +14,7 @@ from quorate.control.execution.read_context import ReadContext, cache_freshness,
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes.pause_drain_stop import drain_node
-from quorate.core.drills import active_drill, drill_sentence
+from quorate.core.drills import active_drill, describe_drill_outcome
 from quorate.core.forecast.losses import declare_down_writes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -120,6 +120,6 @@ def _view(view: ClusterView, drill: Drill) -> DrillView:
         author=drill.author,
         at=format_rfc3339(drill.requested_s),
         duration_s=round(drill.ended_s - drill.began_s, 3) if drill.ended_s and drill.began_s else 0.0,
-        sentence=drill_sentence(drill),
+        sentence=describe_drill_outcome(drill),
         groups=tuple(DrilledGroupView(group=one.name, away_ms=one.away_ms) for one in drill.groups),
     )

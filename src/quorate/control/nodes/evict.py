@@ -10,9 +10,9 @@ from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.groups.writes import change_node_intent
-from quorate.core.explain.remedies import steps_to_accept_group
-from quorate.core.fencing.required_proof import groups_that_need_proof
-from quorate.core.membership.eviction_steps import pinned_resources, unmovable_groups, vote_obstacle
+from quorate.core.explain.remedies import steps_to_make_nodes_eligible
+from quorate.core.fencing.required_proof import groups_needing_fencing
+from quorate.core.membership.eviction_steps import pinned_resources, unmovable_groups, vote_removal_obstacle
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -38,7 +38,7 @@ def evict_node(
     if len(view.nodes) == 1:
         problems.append(error("last_node", where="node", node=node.name))
     else:
-        if vote_obstacle(view, node.node):
+        if vote_removal_obstacle(view, node.node):
             problems.append(error("store_would_lose_majority", where="node", node=node.name))
         problems += _proof_problems(view, node)
         problems += _unmovable_group_problems(view, node, force=request.force)
@@ -68,7 +68,7 @@ def evict_node(
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
     """Refuse the eviction while groups wait for the node to be fenced: they would wait forever without its record."""
-    names = (view.groups[group].record.name for group in groups_that_need_proof(view, node.node))
+    names = (view.groups[group].record.name for group in groups_needing_fencing(view, node.node))
     return [error("group_waits_for_proof", where="node", group=name, node=node.name) for name in names]
 
 
@@ -84,7 +84,7 @@ def _unmovable_group_problems(view: ClusterView, node: NodeSpec, *, force: bool)
             if force:
                 found.append(warning("group_stays_behind", where=name, group=name, node=node.name, reasons=reasons))
                 continue
-            steps = "; or ".join(steps_to_accept_group(PlacementState(view), spec, against)) or "wait"
+            steps = "; or ".join(steps_to_make_nodes_eligible(PlacementState(view), spec, against)) or "wait"
             found.append(
                 error(
                     "group_stays",

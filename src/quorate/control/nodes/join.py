@@ -17,9 +17,9 @@ from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.names import name_in_use_error, name_problems
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
-from quorate.core.explain.remedies import step_to_install
+from quorate.core.explain.remedies import version_mismatch_remedy
 from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
-from quorate.core.membership.versions import incompatibility
+from quorate.core.membership.versions import incompatibility_reason
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
@@ -140,9 +140,9 @@ def validate_join_request(
     """Return the problems that prevent a machine from joining now. Its token and CSR are checked elsewhere."""
     problems = _recent_eviction_problems(view, cluster, at_s)
     offered = Software(version=request.version, release=request.release, lowest_release=request.lowest_release)
-    why = incompatibility(view, cluster.next_node, offered)
+    why = incompatibility_reason(view, cluster.next_node, offered)
     if why:
-        steps = step_to_install(view, request.name)
+        steps = version_mismatch_remedy(view, request.name)
         problems.append(error("software_incompatible", where="release", node=request.name, why=why, steps=steps))
     problems += version_change_problems(etcd_versions(view), request.name, request.etcd)
     problems += _name_problems(view, request.name) + _port_problems(request)

@@ -16,7 +16,7 @@ from quorate.control.groups.writes import change_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
-from quorate.core.quorum.outlook import keeps_quorum_without, renews_without_store, voters_left_after
+from quorate.core.quorum.outlook import can_renew_without_store, keeps_quorum_without, surviving_voters
 from quorate.core.quorum.vote_of_stopping_node import must_give_up_vote
 from quorate.core.quorum.votes import majority_of
 from quorate.core.view.cluster_view import ClusterView
@@ -197,14 +197,14 @@ def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Probl
 def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...]:
     """Warn if stopping the node costs the quorum. An explicit stop is never refused for that (behaviours 02 §7.4)."""
     voters = view.authority.voters
-    left = voters & voters_left_after(view, {node.node})  # the remaining voters, including the quorum resource
+    left = voters & surviving_voters(view, {node.node})  # the remaining voters, including the quorum resource
     majority = majority_of(len(voters))
     if node.node not in voters or len(left) >= majority or keeps_quorum_without(view, {node.node}):
         return ()
     if must_give_up_vote(view, node.node):
         return (warning("no_spare_vote_after_stop", where="node", node=node.name),)
     name, others = node.name, view.authority.up().keys() - {node.node}
-    if not renews_without_store(view, others):
+    if not can_renew_without_store(view, others):
         return (
             warning(
                 "stop_ends_all_groups", where="node", node=name, up=len(left), voters=len(voters), majority=majority

@@ -8,14 +8,14 @@ from __future__ import annotations
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.local_time import format_local_time
-from quorate.core.eligibility.unit_control import why_stop_is_needed
+from quorate.core.eligibility.unit_control import clean_stop_reason
 from quorate.core.failover.leftovers import misplaced_resources
-from quorate.core.fencing.available_proof import missing_secrets, nodes_without_automatic_proof
-from quorate.core.fencing.required_proof import missing_proof, required_level
-from quorate.core.group_run.unmanaged import server_problems, servers_report
+from quorate.core.fencing.available_proof import missing_secrets, nodes_needing_manual_fencing
+from quorate.core.fencing.required_proof import fencing_shortfall, required_proof_level
+from quorate.core.group_run.unmanaged import server_problems, unmanaged_servers_status
 from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_name, node_title, proof_sentence
+from quorate.core.view.reasons import node_label, node_name, proof_sentence
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of
 from quorate.model.text.formatting import join_names, pluralize
@@ -24,7 +24,7 @@ from quorate.model.text.formatting import join_names, pluralize
 def suspended_failover_problems(context: ReadContext) -> list[Problem]:
     """Return a problem if the cluster has suspended failover, because it has declared too many nodes down."""
     found = expulsion_budget(context.view, context.wall_time_s())
-    if found is None or found.left:
+    if found is None or found.remaining_expulsions:
         return []
     return [
         error(
@@ -45,27 +45,27 @@ def pending_fencing_problems(view: ClusterView) -> list[Problem]:
     """
     found: list[Problem] = []
     for group, known in sorted(view.groups.items(), key=lambda entry: entry[1].record.name):
-        name, needed_proof = known.record.name, missing_proof(view, group)
+        name, needed_proof = known.record.name, fencing_shortfall(view, group)
         if needed_proof is not None:
             found.append(
                 error(
                     "required_proof_missing",
                     where=f"group.{name}",
                     group=name,
-                    proof=needed_proof.required_level,
+                    proof=needed_proof.required_proof_level,
                     node=node_name(view, needed_proof.node),
                     known=proof_sentence(needed_proof.proof),
                 )
             )
-        nodes_without_proof = nodes_without_automatic_proof(view, group)
+        nodes_without_proof = nodes_needing_manual_fencing(view, group)
         if nodes_without_proof:
-            nodes, where = join_names([node_title(view, node) for node in nodes_without_proof], "or"), f"group.{name}"
-            if required_level(view, group) == "watchdog":
+            nodes, where = join_names([node_label(view, node) for node in nodes_without_proof], "or"), f"group.{name}"
+            if required_proof_level(view, group) == "watchdog":
                 found.append(warning("watchdog_missing", where=where, group=name, nodes=nodes))
                 found += [
                     warning("unit_requires_proof", where=where, unit=unit_of(spec.type), reason=why)
                     for spec in view.resources_of.get(group, {}).values()
-                    if (why := why_stop_is_needed(view, spec))
+                    if (why := clean_stop_reason(view, spec))
                 ]
             else:
                 found.append(warning("fence_device_missing", where=where, group=name, nodes=nodes))
@@ -89,7 +89,9 @@ def stray_resource_warnings(view: ClusterView) -> list[Problem]:
 def unmanaged_server_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each server that was started outside the cluster's control."""
     nodes = sorted(view.servers.keys() & view.authority.up())
-    return [one for node in nodes for one in server_problems(servers_report(view, node), node_name(view, node))]
+    return [
+        one for node in nodes for one in server_problems(unmanaged_servers_status(view, node), node_name(view, node))
+    ]
 
 
 def fence_secret_warnings(view: ClusterView) -> list[Problem]:

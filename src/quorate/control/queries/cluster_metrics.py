@@ -20,7 +20,7 @@ from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
 from quorate.core.quorum.outlook import quorum_summary
-from quorate.core.view.clones import working_nodes
+from quorate.core.view.clones import healthy_instance_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.monitoring.availability import NOT_COUNTED
@@ -175,7 +175,7 @@ def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator
         "quorate_cluster_group_copies", "The number of instances that work.", labels=("group",)
     )
     for spec in view.cloned_groups.values() if only_nodes is None else ():
-        instances.add_metric((spec.name,), len(working_nodes(view, spec.id)))
+        instances.add_metric((spec.name,), len(healthy_instance_nodes(view, spec.id)))
     for group, known in view.groups.items():
         if known.record.is_cloned and view.instances.get(group):
             continue  # each instance has its own series, with the group's name and its node as the owner

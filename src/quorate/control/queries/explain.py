@@ -26,7 +26,7 @@ from quorate.control.execution.lookup import (
 from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.local_time import decision_time_at
 from quorate.control.queries.objects import node_state, view_instances, view_reasons, view_replicas
-from quorate.core.explain.group import Explanation, explain_group
+from quorate.core.explain.group import GroupStateExplanation, explain_group
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
 from quorate.core.view.cluster_view import ClusterView
@@ -92,7 +92,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
 
 
 def _group_headline(
-    view: ClusterView, group: str, found: Explanation, state: GroupState
+    view: ClusterView, group: str, found: GroupStateExplanation, state: GroupState
 ) -> tuple[str, tuple[str, ...]]:
     """Return a group's one-sentence summary, and a sentence on how it came to its node if the summary omits that."""
     name, owner, assignment = found.group, found.owner_name, assignment_of(view, group)

@@ -15,11 +15,11 @@ from quorate.control.groups.resource_maintenance import describe_maintenance
 from quorate.control.local_time import decision_time_at, format_at_time
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
-from quorate.core.explain.health_check import check_state_text, check_warnings
+from quorate.core.explain.health_check import check_warnings, describe_check_state
 from quorate.core.explain.manual_recovery import manual_recovery_steps
-from quorate.core.failover.initial_data import CREATING
-from quorate.core.fencing.required_proof import missing_proof
-from quorate.core.group_run.probation import on_probation
+from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE
+from quorate.core.fencing.required_proof import fencing_shortfall
+from quorate.core.group_run.probation import is_on_probation
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -92,7 +92,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Resource
         yield "network_failure", status.detail
     if wanted and status.exhausted and status.state in STOPPED_STATES:
         yield ("failed_for_good" if resource.critical else "failed_not_critical"), status.detail
-    if on_probation(view, representative_resource(view, resource)):
+    if is_on_probation(view, representative_resource(view, resource)):
         yield "on_probation", "it has not been online yet with its current configuration"
 
 
@@ -188,7 +188,7 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
         missing = ", ".join(one.name for one in group.resources if one.state != "online")
         partly = warning("group_partly_offline", where=where, group=group.name, resources=missing)
         return [partly] if group.state != "online" else []
-    if missing_proof(view, group.id) is not None:
+    if fencing_shortfall(view, group.id) is not None:
         return []  # `pending_fencing_problems` names the group, the cause and the remedy
     cause = _reported_cause(view, group.id) or (_explained_cause(view, group, wall_s) if explains else "")
     why = f": {cause}" if cause else ""
@@ -211,7 +211,9 @@ def _missing_instance_warnings(view: ClusterView, group: GroupView, wall_s: floa
     why = "; ".join(one.why for one in missing[:3]) + (f"; and {len(missing) - 3} more" if missing[3:] else "")
     name = view.group_name(missing[0].copy) if len(missing) == 1 and missing[0].copy else group.name
     return [
-        warning("copies_missing", where=f"group.{group.name}", group=group.name, place=found.place, why=why, name=name)
+        warning(
+            "copies_missing", where=f"group.{group.name}", group=group.name, place=found.location, why=why, name=name
+        )
     ]
 
 
@@ -224,9 +226,9 @@ def _reported_cause(view: ClusterView, group: str) -> str:
         if status.state == "unable_to_stop":
             return f"resource {spec.name} does not stop"
         if status.awaits_check:
-            return f"the health check of resource {spec.name} {check_state_text(spec, status)}"
-        if status.state == "starting" and status.detail == CREATING:
-            return f"resource {spec.name}: {CREATING}"
+            return f"the health check of resource {spec.name} {describe_check_state(spec, status)}"
+        if status.state == "starting" and status.detail == CREATING_DATA_MESSAGE:
+            return f"resource {spec.name}: {CREATING_DATA_MESSAGE}"
         if status.state == "starting" and (status.restarts or status.retries) and status.last_failure:
             return f"resource {spec.name} had failed: {status.last_failure}"
     return ""

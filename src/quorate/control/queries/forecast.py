@@ -13,10 +13,10 @@ from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.objects import view_reasons
 from quorate.core.forecast.losses import LossForecast, predict_loss
-from quorate.core.forecast.simulate import ForecastStep, Prediction, UnservedGroup, predict, predict_baseline
-from quorate.core.group_run.durations import interruption_ms, last_durations
+from quorate.core.forecast.simulate import BlockedGroup, ForecastStep, Prediction, predict, predict_baseline
+from quorate.core.group_run.durations import estimate_downtime_ms, last_durations
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.fault_domains import fault_domains, nodes_inside
+from quorate.core.view.fault_domains import fault_domains, nodes_in_domain
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.cluster.fault_domains import KINDS
@@ -92,7 +92,7 @@ def preview_domain_loss(context: ReadContext, name: str) -> Preview:
     one = domains.get(name.casefold())
     if one is None:
         raise Refused([unknown_name_error("fault domain", name, [each.name for each in domains.values()], "name")])
-    nodes = nodes_inside(context.view, name)
+    nodes = nodes_in_domain(context.view, name)
     if not nodes:
         raise Refused([error("fault_domain_empty", where="name", kind=one.kind, name=one.name)])
     return _preview_loss(context, nodes, f"the loss of {one.kind} {one.name}")
@@ -150,7 +150,7 @@ def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:
         yield "site", site or "(no site)", nodes
     seen = {frozenset({node}) for node in view.nodes} | set(sites.values())
     for one in sorted(fault_domains(view).values(), key=lambda one: (KINDS.index(one.kind), one.name.casefold())):
-        nodes = nodes_inside(view, one.name)
+        nodes = nodes_in_domain(view, one.name)
         if one.kind != "site" and nodes and nodes not in seen:  # the same nodes have the same forecast
             seen.add(nodes)
             yield one.kind, one.name, nodes
@@ -216,7 +216,7 @@ def _preview_with_names(
         for number, step in enumerate(found.steps)
     )
 
-    def to_views(kept: tuple[UnservedGroup, ...]) -> tuple[UnservedView, ...]:
+    def to_views(kept: tuple[BlockedGroup, ...]) -> tuple[UnservedView, ...]:
         return tuple(
             UnservedView(
                 group=group(one.group),
@@ -249,7 +249,7 @@ def _estimate_downtimes(
             continue
         stop, start = changes
         shown = next((number for number in numbers if steps[number].what == "move"), start)
-        found[shown] = interruption_ms(
+        found[shown] = estimate_downtime_ms(
             changed_view.resources_of.get(group, {}),
             last_durations(current, group),
             steps[stop].resources,

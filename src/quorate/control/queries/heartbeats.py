@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from quorate.core.authority.heartbeat_intervals import LOCALITIES
 from quorate.core.network.discovery import heartbeat_settings_of
-from quorate.core.timings.timing_advice import pairs_by_distance
+from quorate.core.timings.timing_advice import node_pairs_by_locality
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.schema.objects import HeartbeatIntervalsView
@@ -15,7 +15,7 @@ from quorate.schema.objects import HeartbeatIntervalsView
 
 def view_heartbeat_intervals(view: ClusterView, cluster: ClusterSpec) -> tuple[HeartbeatIntervalsView, ...]:
     """Return the effective heartbeat timings for nodes in the same subnet, in different subnets and across sites."""
-    settings, pairs = heartbeat_settings_of(cluster), pairs_by_distance(view)
+    settings, pairs = heartbeat_settings_of(cluster), node_pairs_by_locality(view)
     name = {node: known.record.name for node, known in view.nodes.items()}
     shown = []
     for distance in LOCALITIES:

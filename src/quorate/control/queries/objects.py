@@ -30,14 +30,14 @@ from quorate.control.queries.failures import (
 from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.explain.clones import describe_instances
-from quorate.core.explain.health_check import check_state_text
+from quorate.core.explain.health_check import describe_check_state
 from quorate.core.explain.replicas import describe_replicas
-from quorate.core.failover.limit import counted_failovers
-from quorate.core.fencing.required_proof import required_level
-from quorate.core.membership.admission_rules import overrides_quarantine
+from quorate.core.failover.limit import uncleared_failovers
+from quorate.core.fencing.required_proof import required_proof_level
+from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.membership.versions import software_of
-from quorate.core.network.blocked_heartbeats import possibly_down
+from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
@@ -71,7 +71,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
         return "being_evicted"
     member = view.authority.members.get(node)
     if member is None or member.record.state != "up":
-        if quarantine_of(view, node, wall_s) is not None and not overrides_quarantine(view, node, wall_s):
+        if quarantine_of(view, node, wall_s) is not None and not is_quarantine_overridden(view, node, wall_s):
             return "in_quarantine"
         return "joining" if node in view.authority.joins else "down"
     if node in view.suspended_nodes:
@@ -79,7 +79,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
     intent = view.node_intent(node)
     if intent.stopping:
         return "stopping"
-    if node in view.lapsed_nodes and node not in possibly_down(view):  # there, *down* would promise a takeover
+    if node in view.lapsed_nodes and node not in possibly_down_nodes(view):  # there, *down* would promise a takeover
         return "joining" if node in view.authority.joins else "down"
     if intent.drain and _owns_groups(view, node):
         return "draining"
@@ -191,7 +191,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
         detail=status.detail,
-        health_check=check_state_text(spec, status),
+        health_check=describe_check_state(spec, status),
         restarts=status.completed_restarts,
         failures=failure_counts(view, spec),
         changed_at=format_rfc3339(status.changed_at_s) if status.changed_at_s else "",
@@ -251,14 +251,14 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
         preferred_owners=preferred,
         failback="immediate" if spec.auto_failback_type else "prevent",
         failures=sum_of_failures(resource.failures for resource in resources),
-        failovers=len(counted_failovers(view, assignment)) if assignment else 0,
+        failovers=len(uncleared_failovers(view, assignment)) if assignment else 0,
         flags=tuple(dict.fromkeys(flag for resource in resources for flag in resource.flags)),
         resources=resources,
         replication=view_replicas(view, group),
         copies=view_instances(view, group),
         properties={
             **values,
-            "required_proof": required_level(view, group),
+            "required_proof": required_proof_level(view, group),
             "preferred_owners": list(preferred),
         },
         depends_on=format_dependency(spec.depends_on, lambda entry: group_or_set_name(view, entry)),
@@ -279,7 +279,7 @@ def view_instances(view: ClusterView, group: str) -> CloneView | None:
         )
         for one in found.nodes
     )
-    return CloneView(place=found.place, working=len(found.working), wanted=found.wanted, nodes=nodes)
+    return CloneView(place=found.location, working=len(found.working), wanted=found.wanted, nodes=nodes)
 
 
 def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:

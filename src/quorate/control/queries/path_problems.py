@@ -14,11 +14,11 @@ from quorate.core.network.blocked_heartbeats import (
     find_blocked_pairs,
     is_blocked_from_joining,
     one_way_peers,
-    possibly_down,
+    possibly_down_nodes,
 )
 from quorate.core.network.network_state import adapter_of
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_name, node_title
+from quorate.core.view.reasons import node_label, node_name
 from quorate.model.problems import Problem, error, warning
 
 
@@ -49,7 +49,7 @@ def admission_blocked_problem(view: ClusterView, node: int) -> Problem | None:
 
 
 def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
-    dead, up, reported = possibly_down(view), len(view.authority.up()), find_blocked_pairs(view)
+    dead, up, reported = possibly_down_nodes(view), len(view.authority.up()), find_blocked_pairs(view)
     pairs = {pair for pair in reported & view.blocked_pairs if dead.isdisjoint(pair)}
     if up > 2 and len(pairs) == up * (up - 1):
         ports = sorted({known.record.heartbeat_port for known in view.nodes.values()})
@@ -75,7 +75,7 @@ def _mtu_warnings(view: ClusterView) -> list[Problem]:
     for network_id, network in sorted(view.networks.items(), key=lambda item: item[1].record.name):
         pairs: set[NodePair] = set()
         for node in up:
-            if view.authority.hears(node) is not None:
+            if view.authority.reachable_peers(node) is not None:
                 lost = view.paths[node].record.loses_large_packets.get(network_id, ())
                 pairs |= {(min(node, other), max(node, other)) for other in lost if other in up}
         if pairs:
@@ -100,9 +100,9 @@ def _format_node_pairs(view: ClusterView, pairs: set[NodePair], up: int) -> str:
     counts = {node: sum(node in pair for pair in pairs) for pair in pairs for node in pair}
     alone = sorted(node for node, count in counts.items() if count == up - 1) if up > 2 else []
     if len(alone) == 1 and len(pairs) == up - 1:
-        return f"{node_title(view, alone[0])} and the other nodes"
-    return ", ".join(f"{node_title(view, one)} and {node_title(view, other)}" for one, other in sorted(pairs))
+        return f"{node_label(view, alone[0])} and the other nodes"
+    return ", ".join(f"{node_label(view, one)} and {node_label(view, other)}" for one, other in sorted(pairs))
 
 
 def _names(view: ClusterView, nodes: Iterable[int]) -> str:
-    return ", ".join(node_title(view, node) for node in nodes)
+    return ", ".join(node_label(view, node) for node in nodes)

@@ -22,10 +22,10 @@ from quorate.control.queries.networks import list_interfaces, list_networks
 from quorate.control.queries.object_properties import EffectiveValues, object_properties
 from quorate.control.queries.quorum import show_quorum
 from quorate.control.queries.resource_properties import resource_properties, type_properties
-from quorate.core.fencing.required_proof import required_level
+from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
-from quorate.core.view.fault_domains import path_of
+from quorate.core.view.fault_domains import node_domain_names
 from quorate.core.view.reasons import node_name
 from quorate.model.base import Value
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
@@ -130,7 +130,7 @@ def _nodes(context: Context) -> list[ObjectProperties]:
             "node_drain_target": intent.drain_target if intent.drain and intent.drain_target else -1,
             "node_highest_version": seen.release,
             "node_lowest_version": seen.lowest_release,
-            "fault_domain_path": list(path_of(spec)),
+            "fault_domain_path": list(node_domain_names(spec)),
             "addresses": [f"{name}={address}" for name, address in sorted(spec.addresses.items())],
         }
         made.append(object_properties("node", spec.name, spec, {}, shown))
@@ -171,7 +171,7 @@ def _of_group(view: ClusterView, spec: GroupSpec) -> EffectiveValues:
         made["preferred_site"] = (cluster.preferred_site, "cluster")
     if not spec.anti_affinity_enforced and cluster.cluster_enforced_anti_affinity:
         made["anti_affinity_enforced"] = (True, "cluster")
-    wanted = required_level(view, spec.id)
+    wanted = required_proof_level(view, spec.id)
     if wanted != spec.required_proof:
         made["required_proof"] = (wanted, "resources")
     return made

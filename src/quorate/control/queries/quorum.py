@@ -14,16 +14,16 @@ from quorate.control.execution.wait import are_votes_settled
 from quorate.control.queries.stale_data import STORE_OUTAGE_CODES
 from quorate.core.quorum.light_witness_view import light_witness_problem, record_holder
 from quorate.core.quorum.outlook import (
-    QUORUM_RESOURCE,
-    WITNESS_HOST,
+    QUORUM_RESOURCE_NAME,
+    WITNESS_HOST_NAME,
     QuorumSummary,
+    can_renew_without_store,
     keeps_quorum_without,
     quorum_summary,
-    renews_without_store,
     storage_problem,
     voter_name,
 )
-from quorate.core.quorum.votes import LIGHT_VOTERS
+from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
@@ -118,7 +118,7 @@ def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
     else:
         found.append("The cluster does not survive the loss of another voter.")
     storage = names.get(QUORUM_VOTER, "")
-    if storage in needed and renews_without_store(view, view.authority.up()):
+    if storage in needed and can_renew_without_store(view, view.authority.up()):
         needed.remove(storage)
         found.append(f"If the {storage} is lost, the groups keep running, but the cluster cannot be changed.")
     if needed:
@@ -144,7 +144,7 @@ def _describe_light_witness(view: ClusterView) -> list[str]:
     if trouble:
         return [f"The light witness at {spec.path} cannot help now: {trouble}."]
     possible_voters = [node for node, known in view.nodes.items() if known.record.weight]
-    if len(possible_voters) > LIGHT_VOTERS and view.authority.up().keys() >= set(possible_voters):
+    if len(possible_voters) > LIGHT_WITNESS_VOTERS and view.authority.up().keys() >= set(possible_voters):
         more = f"{len(possible_voters)} nodes may vote and are up, so the cluster needs no witness."
         return [*_light_pair(view), f"{more} Let all of them vote with `quorate quorum set node_majority`."]
     return _light_pair(view)
@@ -167,7 +167,9 @@ def check_voter_loss(context: Context, without: tuple[str, ...]) -> LossResponse
     Raises Refused if a name is unknown.
     """
     view, problems = context.view, list[Problem]()
-    names = [name for name in without if name and name.casefold() not in {QUORUM_RESOURCE, WITNESS_HOST, "quorum"}]
+    names = [
+        name for name in without if name and name.casefold() not in {QUORUM_RESOURCE_NAME, WITNESS_HOST_NAME, "quorum"}
+    ]
     lost = set(find_nodes(view, names, problems, "without"))
     if "" in without:
         problems.append(error("node_name_empty", where="without"))

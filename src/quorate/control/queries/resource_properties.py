@@ -6,7 +6,7 @@ from quorate.control.execution.read_context import TypedReadContext
 from quorate.control.groups.requirements import required_dependency_names
 from quorate.control.queries import objects as queries
 from quorate.control.queries.object_properties import EffectiveValues, object_properties
-from quorate.core.fencing.required_proof import proof_for_resource
+from quorate.core.fencing.required_proof import resource_proof_level
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Characteristic, Manifest
 from quorate.model.resources.workload import CORE_GROUP, ResourceSpec
@@ -37,7 +37,7 @@ def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectPr
             "crypto_checkpoints": [point.path for point in spec.checkpoints if point.secret],
             "resource_specific_status": seen.detail,
             "status_information": sorted(seen.flags),
-            "required_proof": proof_for_resource(view, spec),
+            "required_proof": resource_proof_level(view, spec),
             **(_declared(manifest) if manifest is not None else {}),
         }
         made.append(object_properties("resource", view.resource_name(spec), spec, _of_type(spec, manifest), shown))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.control.execution.names import unknown_name_error, unusable_type_error
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.eligibility.missing_types import different_versions, type_report
+from quorate.core.eligibility.missing_types import type_report, type_version_skew
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, warning
@@ -16,7 +16,7 @@ def type_version_warnings(view: ClusterView, text: str = "") -> list[Problem]:
     """Return a warning for each resource type whose version differs between nodes. `text` filters by name."""
     return [
         warning("type_versions_differ", where=f"type.{name}", type=name, versions=versions)
-        for name, versions in different_versions(view).items()
+        for name, versions in type_version_skew(view).items()
         if text.casefold() in name.casefold()
     ]
 

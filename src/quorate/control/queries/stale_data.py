@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.authority.messages import Report
-from quorate.core.quorum.outlook import QUORUM_RESOURCE
+from quorate.core.quorum.outlook import QUORUM_RESOURCE_NAME
 from quorate.core.quorum.recovery import ForceQuorumPlan
 from quorate.core.quorum.votes import has_majority
 from quorate.model.cluster.nodes import NodeSpec
@@ -69,7 +69,7 @@ def store_outage_remedy(
             "cluster database does not respond. See also the log of this node. An etcd member that hangs is restarted "
             "within 15 s"
         )
-    named[QUORUM_VOTER] = QUORUM_RESOURCE
+    named[QUORUM_VOTER] = QUORUM_RESOURCE_NAME
 
     def names(some: Iterable[int]) -> str:
         return ", ".join(named.get(voter, f"node {voter}") for voter in sorted(some))

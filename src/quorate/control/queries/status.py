@@ -35,36 +35,36 @@ from quorate.control.queries.quorum import forced_quorum_warning
 from quorate.control.queries.resource_types import type_version_warnings
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.core.alerts.local_alerts import receiver_filter_problems
-from quorate.core.explain.arrival import departure_text
+from quorate.core.explain.arrival import describe_down_cause
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.remedies import (
     is_admission_refused,
     runs_without_admission,
-    step_to_install,
     steps_before_vote_removal,
-    steps_to_accept_group,
     steps_to_bring_node_up,
-    steps_to_get_coordinator,
+    steps_to_make_nodes_eligible,
+    steps_to_restore_coordinator,
     steps_to_restore_majority,
     steps_to_survive_voter_loss,
+    version_mismatch_remedy,
 )
 from quorate.core.explain.replicas import (
     backup_problems,
     catching_up_nodes,
+    changes_pending_restart,
     failing_replicas,
     lagging_replicas,
-    pending_changes,
     stalled_replicas,
 )
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.housekeeping.backup_schedule import backup_status_problems
-from quorate.core.membership.admission_rules import overrides_quarantine
-from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstacle
+from quorate.core.membership.admission_rules import is_quarantine_overridden
+from quorate.core.membership.eviction_steps import unmovable_groups, vote_removal_obstacle
 from quorate.core.membership.quarantine import Quarantine, quarantine_of
 from quorate.core.membership.versions import (
     active_software,
     functional_level,
-    incompatibility,
+    incompatibility_reason,
     release_range,
     software_of,
 )
@@ -74,9 +74,9 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_summary, storage_problem, storage_vote_obstacle, voter_name
 from quorate.core.timings.member_timings import has_majority_without, outdated_members
 from quorate.core.timings.timing_advice import (
-    lease_advice,
     lease_choice_warnings,
     lease_choices,
+    short_lease_warnings,
     slowest_timings,
     takeover_bound_s,
 )
@@ -129,7 +129,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
             node_name(view, node): why for node in sorted(view.nodes) if (why := software_of(view, node).cannot_suspend)
         },
         lease_choices=lease_choices(view),
-        advice=tuple(lease_advice(view, timings, context.wall_time_s())),
+        advice=tuple(short_lease_warnings(view, timings, context.wall_time_s())),
     )
 
 
@@ -149,7 +149,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     view = context.view
     found: list[Problem] = [*context.store_problems()]
     if view.authority.coordinator is None:
-        found.append(error("no_coordinator", steps=steps_to_get_coordinator(view, context.wall_time_s())))
+        found.append(error("no_coordinator", steps=steps_to_restore_coordinator(view, context.wall_time_s())))
     up, voters, needed = len(store.voters_up), len(store.voters), store.majority
     if up < needed and context.cache_age_s() >= CACHE_STALE_AFTER_S:
         steps = steps_to_restore_majority(view)
@@ -159,10 +159,10 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += stuck_node_problems(view) + stalled_daemon_problems(view)
     found += stray_resource_warnings(view) + unmanaged_server_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
-        why = incompatibility(view, node, view.authority.joins[node].record.software)
+        why = incompatibility_reason(view, node, view.authority.joins[node].record.software)
         if why:
             name = node_name(view, node)
-            steps = step_to_install(view, name)
+            steps = version_mismatch_remedy(view, name)
             found.append(error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps))
     for node in sorted(view.authority.up() & view.nodes.keys()):
         name, software = node_name(view, node), software_of(view, node)
@@ -238,7 +238,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
         for text, names in backup_problems(view, spec.group).items():
             why = with_group(text, group)
             found.append(warning("database_backup_problem", where=where, group=group, nodes=join_names(names), why=why))
-        if pending := pending_changes(view, spec):
+        if pending := changes_pending_restart(view, spec):
             nodes = join_names([node_name(view, node) for node in pending])
             changes = join_names(sorted({change for one in pending.values() for change in one}))
             found.append(
@@ -259,7 +259,7 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     if runs_without_admission(view, node):
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
     member = known.record if (known := view.authority.members.get(node)) is not None else None
-    why = f": {departure_text(member, partial(format_at_time, view, wall_s))}" if member is not None else ""
+    why = f": {describe_down_cause(member, partial(format_at_time, view, wall_s))}" if member is not None else ""
     return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 
 
@@ -331,7 +331,7 @@ def _second_network_remedy(view: ClusterView, networks: tuple[NetworkView, ...])
 
 def _eviction_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:
     name, eviction = node_name(view, node), view.node_intent(node).eviction
-    obstacle = vote_obstacle(view, node)
+    obstacle = vote_removal_obstacle(view, node)
     if obstacle:
         steps = steps_before_vote_removal(view, wall_s, node)
         return [warning("eviction_waits_for_vote", where=f"node.{name}", node=name, why=obstacle, steps=steps)]
@@ -342,7 +342,7 @@ def _eviction_problems(view: ClusterView, node: int, wall_s: float) -> list[Prob
         spec = view.groups[group].record
         against = [reason for reason in rank_nodes(placement_state, spec, "move").against if reason.node != node]
         steps = (
-            "; or ".join(steps_to_accept_group(placement_state, spec, against))
+            "; or ".join(steps_to_make_nodes_eligible(placement_state, spec, against))
             or "wait until another node can take the group"
         )
         found.append(warning("eviction_waits_for_group", where=f"node.{name}", node=name, group=spec.name, steps=steps))
@@ -356,6 +356,6 @@ def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall
         pluralize(kept_out.failures, "time"),
     )
     where, steps = f"node.{name}", "; ".join(steps_to_bring_node_up(view, node, wall_s))
-    if overrides_quarantine(view, node, wall_s):
+    if is_quarantine_overridden(view, node, wall_s):
         return warning("quarantine_suspended", where=where, node=name, times=times, until=until, steps=steps)
     return warning("node_quarantined", where=where, node=name, times=times, until=until, steps=steps)

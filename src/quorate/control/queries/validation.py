@@ -31,7 +31,7 @@ def validation_report(
     status = cluster_status(context)
     measured = Measurements(
         machines={name: facts for name, facts in responses.items() if facts is not None},
-        silent={node.name: "no response" for node in status.nodes if responses.get(node.name) is None},
+        unreachable={node.name: "no response" for node in status.nodes if responses.get(node.name) is None},
         clocks_s=clocks_s,
         paths=tuple(_measured_path(path) for path in paths if path.measured and path.heard),
         cluster=status.name,

@@ -17,35 +17,35 @@ from quorate.model.monitoring.alerts import INCIDENT, Alert, AlertReceiver, Aler
 from quorate.model.monitoring.incident import Incident
 from quorate.model.problems import Problem, Severity
 
-HOLD_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
+ALERT_DELAY_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
 """Seconds that a problem must last before it becomes an alert. Most warnings clear by themselves."""
-START_HOLD_S: Final = 30.0
+GROUP_START_ALERT_DELAY_S: Final = 30.0
 """The alert delay for a group that is not online yet, so that an ordinary start or move raises no alert."""
 RESOLVE_AFTER_S: Final = 10.0
 """Seconds that a problem must be absent before its alert is resolved."""
 MAX_INCIDENT_AGE_S: Final = 3600.0
 """Maximum age of an incident that still becomes an alert, in seconds."""
-FIRST_RETRY_S: Final = 10.0
+INITIAL_RETRY_DELAY_S: Final = 10.0
 MAX_RETRY_DELAY_S: Final = 600.0
 """Maximum delay before a notification is retried, in seconds. The delay doubles with each attempt."""
-MAX_TRIES: Final = 150
+MAX_DELIVERY_ATTEMPTS: Final = 150
 """Maximum attempts for one notification. Together they take about a day."""
-ALERTS_KEPT: Final = 100
-NODE_DOWN: Final = "node_not_up"
-AFTER_NODE_LOSS: Final = frozenset({"store_no_further_loss", "no_failover_target"})
+MAX_STORED_ALERTS: Final = 100
+NODE_DOWN_CODE: Final = "node_not_up"
+NODE_LOSS_WARNING_CODES: Final = frozenset({"store_no_further_loss", "no_failover_target"})
 """The warnings that the loss of a node can cause. The alert about the node includes them."""
 CORRELATION_WINDOW_S: Final = 10.0
 """A problem that began more than this many seconds before a node was lost has another cause."""
 
-Phase = Literal["began", "ended"]
-Condition = tuple[str, str]
+NotificationPhase = Literal["began", "ended"]
+AlertKey = tuple[str, str]
 """The kind and the subject of an alert."""
 
 
 class AlertTracker(MutableState):
     """Tracks how long each problem has lasted, and how long the problem of each open alert has been absent."""
 
-    _since: dict[Condition, float] = {}
+    _since: dict[AlertKey, float] = {}
     _gone: dict[str, float] = {}
     has_pending: bool = False
     """True if a problem may soon become an alert, or an alert may soon be resolved."""
@@ -66,11 +66,11 @@ class AlertTracker(MutableState):
         incidents = list(_new_incidents(view, now_s))
         losses = _node_losses(view, incidents)  # a failure that moved groups alerts without delay
         made = [
-            alert_of(problem, new_id(), self._since[condition])
+            alert_for_problem(problem, new_id(), self._since[condition])
             for condition, problem in new.items()
-            if condition in losses or now_s - self._since[condition] >= _hold_s(problem)
+            if condition in losses or now_s - self._since[condition] >= _alert_delay_s(problem)
         ]
-        made = [self._with_consequences(one, new, losses) if one.kind == NODE_DOWN else one for one in made]
+        made = [self._with_consequences(one, new, losses) if one.kind == NODE_DOWN_CODE else one for one in made]
         gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in current}
         self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
         ended = [
@@ -80,12 +80,13 @@ class AlertTracker(MutableState):
         return [*sorted(made, key=lambda one: not one.includes), *ended, *incidents]
 
     def _with_consequences(
-        self, alert: Alert, new: Mapping[Condition, Problem], losses: Mapping[Condition, Alert]
+        self, alert: Alert, new: Mapping[AlertKey, Problem], losses: Mapping[AlertKey, Alert]
     ) -> Alert:
         found = {
             condition: problem.what
             for condition, problem in new.items()
-            if problem.code in AFTER_NODE_LOSS and self._since[condition] >= alert.began_s - CORRELATION_WINDOW_S
+            if problem.code in NODE_LOSS_WARNING_CODES
+            and self._since[condition] >= alert.began_s - CORRELATION_WINDOW_S
         }
         if (incident := losses.get((alert.kind, alert.subject))) is not None:
             outcome = incident.what.partition("; ")[2] or incident.what  # its first part names the node again
@@ -94,20 +95,20 @@ class AlertTracker(MutableState):
         return replace(alert, includes=tuple(found), consequences=tuple(found.values()))
 
 
-def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[Condition, Alert]:
+def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[AlertKey, Alert]:
     """Return the alerts about node-loss incidents, keyed by the node-down condition of each lost node.
 
     An incident with error severity, or one caused by a drill, is left out and keeps its own notification.
     """
-    found = dict[Condition, Alert]()
+    found = dict[AlertKey, Alert]()
     for alert in incidents:
         incident = view.incidents[alert.subject.partition(".")[2]].record
         if incident.cause == "node_lost" and alert.severity == "warning" and not _belongs_to_drill(view, incident):
-            found |= {(NODE_DOWN, f"node.{node_name(view, node)}"): alert for node in incident.nodes}
+            found |= {(NODE_DOWN_CODE, f"node.{node_name(view, node)}"): alert for node in incident.nodes}
     return found
 
 
-def alert_of(problem: Problem, alert_id: str, began_s: float) -> Alert:
+def alert_for_problem(problem: Problem, alert_id: str, began_s: float) -> Alert:
     """Return the alert about a problem, with the id `alert_id`."""
     return Alert(
         id=alert_id,
@@ -120,8 +121,8 @@ def alert_of(problem: Problem, alert_id: str, began_s: float) -> Alert:
     )
 
 
-def _hold_s(problem: Problem) -> float:
-    return START_HOLD_S if problem.code == "group_not_online" else HOLD_S[_severity(problem)]
+def _alert_delay_s(problem: Problem) -> float:
+    return GROUP_START_ALERT_DELAY_S if problem.code == "group_not_online" else ALERT_DELAY_S[_severity(problem)]
 
 
 def _severity(problem: Problem) -> AlertSeverity:
@@ -132,7 +133,9 @@ def _new_incidents(view: ClusterView, now_s: float) -> Iterator[Alert]:
     """Yield an alert for each new incident. The id is derived from the incident, so there are no duplicates."""
     first_s = min((known.record.since_s for known in view.alert_receivers.values()), default=now_s)
     for own, known in view.incidents.items():
-        if id_of_incident(own) not in view.alerts and known.record.began_s >= max(first_s, now_s - MAX_INCIDENT_AGE_S):
+        if incident_alert_id(own) not in view.alerts and known.record.began_s >= max(
+            first_s, now_s - MAX_INCIDENT_AGE_S
+        ):
             yield _incident_alert(known.record, is_drill=_belongs_to_drill(view, known.record))
 
 
@@ -144,14 +147,14 @@ def _belongs_to_drill(view: ClusterView, incident: Incident) -> bool:
     )
 
 
-def id_of_incident(incident: str) -> str:
+def incident_alert_id(incident: str) -> str:
     """Return the id of the alert about an incident."""
     return f"incident-{incident}"
 
 
 def _incident_alert(incident: Incident, *, is_drill: bool) -> Alert:
     return Alert(
-        id=id_of_incident(incident.id),
+        id=incident_alert_id(incident.id),
         kind=INCIDENT,
         severity="warning" if incident.has_recovered or is_drill else "error",
         subject=f"incident.{incident.id}",
@@ -183,12 +186,12 @@ def covering_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[A
     """
     for other in (known.record for known in view.alerts.values()):
         is_older = alert.lasts and 0 < alert.ended_s < other.began_s
-        outlasts = other.ended_s and (alert.ended_s or now_s) >= other.ended_s + HOLD_S["warning"]
+        outlasts = other.ended_s and (alert.ended_s or now_s) >= other.ended_s + ALERT_DELAY_S["warning"]
         if (alert.kind, alert.subject) in other.includes and not is_older and not outlasts:
             yield other
 
 
-def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, AlertReceiver, Phase]]:
+def due_notifications(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, AlertReceiver, NotificationPhase]]:
     """Yield each notification that must be sent now, oldest alert first.
 
     If an alert is resolved before its receiver was notified, only the resolution is sent.
@@ -196,9 +199,9 @@ def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, Alert
     for alert in sorted((known.record for known in view.alerts.values()), key=lambda one: one.began_s):
         for name, known in view.alert_receivers.items():
             delivery = alert.deliveries.get(name, Delivery())
-            phase: Phase = "ended" if alert.ended_s and alert.lasts else "began"
+            phase: NotificationPhase = "ended" if alert.ended_s and alert.lasts else "began"
             if (
-                is_due(delivery, phase, now_s)
+                is_delivery_due(delivery, phase, now_s)
                 and is_subscribed(known.record, alert)
                 and (
                     delivery.began
@@ -208,16 +211,16 @@ def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, Alert
                 yield alert, known.record, phase
 
 
-def is_due(delivery: Delivery, phase: Phase, now_s: float) -> bool:
+def is_delivery_due(delivery: Delivery, phase: NotificationPhase, now_s: float) -> bool:
     """Return True if a notification is undelivered, has attempts left, and its retry delay has passed."""
     is_delivered = delivery.ended if phase == "ended" else delivery.began
-    pause_s = min(FIRST_RETRY_S * 2 ** max(delivery.tries - 1, 0), MAX_RETRY_DELAY_S) if delivery.tries else 0.0
+    pause_s = min(INITIAL_RETRY_DELAY_S * 2 ** max(delivery.tries - 1, 0), MAX_RETRY_DELAY_S) if delivery.tries else 0.0
     return (
-        not is_delivered and delivery.tries < MAX_TRIES and abs(now_s - delivery.tried_s) >= pause_s
+        not is_delivered and delivery.tries < MAX_DELIVERY_ATTEMPTS and abs(now_s - delivery.tried_s) >= pause_s
     )  # a clock can go back
 
 
-def with_result(alert: Alert, receiver: str, phase: Phase, now_s: float, problem: str) -> Alert:
+def with_delivery_result(alert: Alert, receiver: str, phase: NotificationPhase, now_s: float, problem: str) -> Alert:
     """Return the alert with the result of a delivery attempt. `problem` is empty on success."""
     name = receiver.casefold()
     delivery = alert.deliveries.get(name, Delivery())
@@ -228,7 +231,7 @@ def with_result(alert: Alert, receiver: str, phase: Phase, now_s: float, problem
     return replace(alert, deliveries={**alert.deliveries, name: delivery})
 
 
-def surplus_alerts(view: ClusterView) -> list[str]:
+def alerts_to_prune(view: ClusterView) -> list[str]:
     """Return the ids of the oldest resolved alerts that must be deleted to make room for a new one."""
     ended = sorted((known.record.began_s, own) for own, known in view.alerts.items() if known.record.ended_s)
-    return [own for _, own in ended[: max(0, len(view.alerts) + 1 - ALERTS_KEPT)]]
+    return [own for _, own in ended[: max(0, len(view.alerts) + 1 - MAX_STORED_ALERTS)]]

@@ -6,7 +6,13 @@ import shlex
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
-from quorate.core.alerts.cluster_alerts import MAX_TRIES, RESOLVE_AFTER_S, Phase, is_due, passes_filters
+from quorate.core.alerts.cluster_alerts import (
+    MAX_DELIVERY_ATTEMPTS,
+    RESOLVE_AFTER_S,
+    NotificationPhase,
+    is_delivery_due,
+    passes_filters,
+)
 from quorate.core.authority.messages import Heard, Report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, replace
@@ -15,16 +21,16 @@ from quorate.model.monitoring.alerts import CANNOT_REPORT, Alert, AlertReceiver,
 from quorate.model.problems import Problem, warning
 from quorate.model.text.formatting import join_names
 
-HOLD_S: Final = 30.0
+LOCAL_ALERT_DELAY_S: Final = 30.0
 """Seconds that an outage must last before a node alerts. An election or a short network outage is over by then."""
-START_HOLD_S: Final = 120.0
+BOOT_ALERT_DELAY_S: Final = 120.0
 """How long a node sends no alert after its sentinel has started, because the other nodes may still be booting."""
-MAX_SENDERS: Final = 2
+MAX_SENDING_NODES: Final = 2
 """How many nodes of one network partition send the alert, besides the coordinator."""
-MAX_NAMES: Final = 8
+MAX_LISTED_NAMES: Final = 8
 
 
-class LocalAlerts(Value, frozen=True, kw_only=True):
+class LocalAlertState(Value, frozen=True, kw_only=True):
     """The alerts that a node sends directly while the cluster cannot record any. Survives a daemon restart."""
 
     trouble_since_s: float | None = None
@@ -38,41 +44,43 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         """True if an alert is firing and not resolved."""
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
-    def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
+    def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlertState:
         """Return the next alert state during an outage. `new_alert` builds an alert from its duration in seconds."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
-        begins = may_send and not self.is_open and now_s - since_s >= HOLD_S
-        return LocalAlerts(
+        begins = may_send and not self.is_open and now_s - since_s >= LOCAL_ALERT_DELAY_S
+        return LocalAlertState(
             trouble_since_s=since_s, alerts=(*self.alerts, new_alert(now_s - since_s)) if begins else self.alerts
         )
 
-    def on_healthy(self, now_s: float, wall_s: float) -> LocalAlerts:
+    def on_healthy(self, now_s: float, wall_s: float) -> LocalAlertState:
         """Return the next alert state while the cluster is healthy. An open alert is resolved after a delay."""
         if not self.is_open:
-            return LocalAlerts(alerts=self.alerts)
+            return LocalAlertState(alerts=self.alerts)
         since_s = now_s if self.healthy_since_s is None else min(self.healthy_since_s, now_s)
         if now_s - since_s < RESOLVE_AFTER_S:
-            return LocalAlerts(healthy_since_s=since_s, alerts=self.alerts)
-        return LocalAlerts(alerts=(*self.alerts[:-1], replace(self.alerts[-1], ended_s=wall_s - (now_s - since_s))))
+            return LocalAlertState(healthy_since_s=since_s, alerts=self.alerts)
+        return LocalAlertState(alerts=(*self.alerts[:-1], replace(self.alerts[-1], ended_s=wall_s - (now_s - since_s))))
 
-    def next_message(self, receiver: AlertReceiver, wall_s: float, *, may_send: bool) -> tuple[Alert, Phase] | None:
+    def next_notification(
+        self, receiver: AlertReceiver, wall_s: float, *, may_send: bool
+    ) -> tuple[Alert, NotificationPhase] | None:
         """Return the next notification that is due for the receiver, or None. "ended" is only sent after "began"."""
-        for alert in self.alerts if _wants(receiver) else ():
+        for alert in self.alerts if _accepts_local_alerts(receiver) else ():
             delivery = alert.deliveries.get(receiver.name.casefold(), Delivery())
-            if alert.ended_s and _awaits_end(delivery) and is_due(delivery, "ended", wall_s):
+            if alert.ended_s and _awaits_end(delivery) and is_delivery_due(delivery, "ended", wall_s):
                 return alert, "ended"
             if (
                 not alert.ended_s
                 and may_send
                 and self.trouble_since_s is not None
-                and is_due(delivery, "began", wall_s)
+                and is_delivery_due(delivery, "began", wall_s)
             ):
                 return alert, "began"
         return None
 
-    def pruned(self, receivers: Iterable[AlertReceiver]) -> LocalAlerts:
+    def pruned(self, receivers: Iterable[AlertReceiver]) -> LocalAlertState:
         """Return a copy without the resolved alerts that have no pending notifications."""
-        names = {one.name.casefold() for one in receivers if _wants(one)}
+        names = {one.name.casefold() for one in receivers if _accepts_local_alerts(one)}
         kept = (
             alert
             for alert in self.alerts
@@ -81,18 +89,18 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         return replace(self, alerts=tuple(kept))
 
 
-def _wants(receiver: AlertReceiver) -> bool:
+def _accepts_local_alerts(receiver: AlertReceiver) -> bool:
     return passes_filters(receiver, CANNOT_REPORT, "error")  # ignore `since_s`: the clock can be wrong
 
 
 def _awaits_end(delivery: Delivery) -> bool:
-    return delivery.began and not delivery.ended and delivery.tries < MAX_TRIES
+    return delivery.began and not delivery.ended and delivery.tries < MAX_DELIVERY_ATTEMPTS
 
 
-def is_sender(node: int, heard: Iterable[Heard], stalled_daemons: Collection[int]) -> bool:
+def is_alert_sender(node: int, heard: Iterable[Heard], stalled_daemons: Collection[int]) -> bool:
     """Return True if this node should send the alert: too few reachable nodes with lower numbers can send it."""
     lower = {one.peer.node for one in heard if one.peer.node < node and not one.silent}
-    return len(lower.difference(stalled_daemons)) < MAX_SENDERS
+    return len(lower.difference(stalled_daemons)) < MAX_SENDING_NODES
 
 
 def has_coordinator(report: Report | None) -> bool:
@@ -106,18 +114,24 @@ def describe_local_state(view: ClusterView, others: Collection[NodeSpec], report
     silent = sorted(spec.name for spec in others if spec.node not in heard)
     found = list[str]()
     if silent:
-        found.append("it hears no other node" if len(silent) == len(others) else f"it does not hear {_some(silent)}")
+        found.append(
+            "it hears no other node" if len(silent) == len(others) else f"it does not hear {_abbreviated_list(silent)}"
+        )
     elif others:
         found.append("it hears all other nodes")
     if report.lease_until > now_s:
         return [*found, "it still has its lease, so its groups keep running"]
     frozen = sorted(view.group_name(group) for group in report.suspended or () if group in view.groups)
-    found.append("it has no lease, so it runs no group" + (f" (suspended: {_some(frozen)})" if frozen else ""))
+    found.append(
+        "it has no lease, so it runs no group" + (f" (suspended: {_abbreviated_list(frozen)})" if frozen else "")
+    )
     return [*found, "other nodes may have taken over"] if silent else found
 
 
-def _some(names: Sequence[str]) -> str:
-    return join_names([*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"] if names[MAX_NAMES:] else names)
+def _abbreviated_list(names: Sequence[str]) -> str:
+    return join_names(
+        [*names[:MAX_LISTED_NAMES], f"{len(names) - MAX_LISTED_NAMES} more"] if names[MAX_LISTED_NAMES:] else names
+    )
 
 
 def receiver_filter_problems(view: ClusterView) -> list[Problem]:
@@ -125,7 +139,7 @@ def receiver_filter_problems(view: ClusterView) -> list[Problem]:
     receivers = [known.record for _, known in sorted(view.alert_receivers.items())]
     if receivers and all(one.alive_every_s for one in receivers):
         return [warning("alerts_only_heartbeats", where="cluster")]
-    if not receivers or any(one.alive_every_s or _wants(one) for one in receivers):
+    if not receivers or any(one.alive_every_s or _accepts_local_alerts(one) for one in receivers):
         return []
     kinds = " ".join(f"--kind {shlex.quote(kind)}" for kind in receivers[0].kinds)
     return [warning("alerts_miss_outage", where="cluster", receiver=receivers[0].name, kinds=kinds)]

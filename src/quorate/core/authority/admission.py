@@ -13,14 +13,14 @@ from __future__ import annotations
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.messages import Peer, Unsettled
-from quorate.core.authority.step_context import Outcome, Responded, StepContext, put_member
+from quorate.core.authority.step_context import Outcome, ResponseOutcome, StepContext, member_put_op
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.cluster.membership import JoinRequest, MemberRecord
 from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged
 
 
-class Candidate(MutableState):
+class JoinCandidate(MutableState):
     """A node that asks to be admitted."""
 
     peer: Peer
@@ -31,11 +31,11 @@ class Candidate(MutableState):
     unsettled: Unsettled | None = None
 
 
-class Admissions:
+class AdmissionController:
     """State machine that admits joining nodes while this node is the coordinator."""
 
     def __init__(self) -> None:
-        self.candidates: dict[Peer, Candidate] = {}
+        self.candidates: dict[Peer, JoinCandidate] = {}
 
     def peers(self) -> tuple[Peer, ...]:
         """Return the candidates that get our heartbeats and are asked to acknowledge them."""
@@ -51,7 +51,7 @@ class Admissions:
 
     def adopt(self, unsettled: Unsettled) -> None:
         """Resume an admission transaction that was still in flight when the previous daemon process exited."""
-        self.candidates.setdefault(unsettled.peer, Candidate(unsettled.peer, unsettled=unsettled))
+        self.candidates.setdefault(unsettled.peer, JoinCandidate(unsettled.peer, unsettled=unsettled))
 
     def record_order(self, serial: int, context: StepContext) -> None:
         """Record the serial number of the first order to the sentinel that requires new candidates' acks."""
@@ -72,7 +72,7 @@ class Admissions:
             member = view.members.get(peer.node)
             if member is not None and member.record.state == "up":
                 continue  # the previous incarnation must end first; `membership` declares it down
-            self.candidates.setdefault(peer, Candidate(peer))
+            self.candidates.setdefault(peer, JoinCandidate(peer))
             self._advance(self.candidates[peer], known, context)
         for peer, candidate in list(self.candidates.items()):
             unsettled = candidate.unsettled
@@ -95,7 +95,7 @@ class Admissions:
         member = context.view.members.get(peer.node)
         return member is not None and member.record.state == "up"
 
-    def _advance(self, candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
+    def _advance(self, candidate: JoinCandidate, known: Versioned[JoinRequest], context: StepContext) -> None:
         heard = context.heard(candidate.peer)
         responds = heard is not None and heard.acknowledged and not heard.silent
         if not responds:
@@ -108,7 +108,7 @@ class Admissions:
         if context.sentinel_confirmed(candidate.order_serial):
             self._admit(candidate, known, context)
 
-    def _admit(self, candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
+    def _admit(self, candidate: JoinCandidate, known: Versioned[JoinRequest], context: StepContext) -> None:
         coordinator = context.view.coordinator
         if coordinator is None:
             return
@@ -132,17 +132,17 @@ class Admissions:
             place,
             *context.view.eviction_guards(node),
         )
-        if context.commit(purposes.Admit(node), guards, (put_member(admitted), Delete(keys.join(node)))):
+        if context.commit(purposes.AdmitNode(node), guards, (member_put_op(admitted), Delete(keys.join(node)))):
             context.log_rule(11, "repeat admission" if candidate.unsettled else "admit", node)
             candidate.unsettled = Unsettled(
                 "admission", candidate.peer, coordinator.record.epoch, keys.join(node), known.revision
             )
 
     @staticmethod
-    def _withdraw(candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
+    def _withdraw(candidate: JoinCandidate, known: Versioned[JoinRequest], context: StepContext) -> None:
         """Delete the join request that guards an in-doubt admission transaction, so that it cannot commit late."""
         node = candidate.peer.node
-        if purposes.Admit(node) not in context.busy and context.commit(
+        if purposes.AdmitNode(node) not in context.busy and context.commit(
             purposes.WithdrawAdmission(node), (Unchanged(keys.join(node), known.revision),), (Delete(keys.join(node)),)
         ):
             context.log_rule(8, "consume join request", node)
@@ -152,6 +152,6 @@ class Admissions:
         for candidate in self.candidates.values():
             if candidate.peer.node != node:
                 continue
-            if isinstance(outcome, Responded) and isinstance(outcome.result, CommitResult):
+            if isinstance(outcome, ResponseOutcome) and isinstance(outcome.result, CommitResult):
                 candidate.unsettled = None
                 candidate.counting, candidate.order_serial = False, 0

@@ -149,7 +149,7 @@ class AuthorityView:
         """Return the member records of the nodes that are recorded as up."""
         return {node: known for node, known in self.members.items() if known.record.state == "up"}
 
-    def hears(self, node: int) -> frozenset[int] | None:
+    def reachable_peers(self, node: int) -> frozenset[int] | None:
         """Return the peers from which `node` receives heartbeats; None if it has not reported since it joined."""
         known, member = self.paths.get(node), self.members.get(node)
         if known is None or member is None or known.record.incarnation != member.record.incarnation:

@@ -11,17 +11,17 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.failure_detection import BACKOFF_AFTER_CLEARING_WAITS
-from quorate.core.authority.forced_epoch import on_older_timeline
+from quorate.core.authority.failure_detection import SUSPICION_BACKOFF_FACTOR
+from quorate.core.authority.forced_epoch import peers_on_older_timeline
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
     Outcome,
-    Responded,
+    ResponseOutcome,
     StepContext,
     attestation_of,
+    coordinator_put_op,
+    member_put_op,
     peer_of,
-    put_coordinator,
-    put_member,
     with_lease_times,
 )
 from quorate.model import keys
@@ -30,7 +30,7 @@ from quorate.model.cluster.membership import MemberRecord, Proof, SuspicionRecor
 from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged, Write
 
 
-class Formation:
+class ClusterFormation:
     """State machine by which a starting node becomes coordinator if no live coordinator exists."""
 
     def __init__(self, now: float) -> None:
@@ -79,7 +79,7 @@ class Formation:
         self._settle(context)
         leading = [h for h in context.report.heard if h.acting and not h.silent and h.epoch >= view.epoch]
         if (
-            self._hears_replaced_cluster(context)
+            self._superseded_node_runs(context)
             or leading
             or (coordinator is not None and coordinator.record.node in awaited)
         ):
@@ -120,13 +120,13 @@ class Formation:
             return
         self._suspect_and_wait(context, old, boot_id)
 
-    def _hears_replaced_cluster(self, context: StepContext) -> bool:
+    def _superseded_node_runs(self, context: StepContext) -> bool:
         """Return True while a node that a forced quorum declared powered off may still run resources.
 
         Such a node stops its resources when it receives this node's heartbeats, which takes a while.
         """
         heard = context.report.heard
-        self._replaced |= {one.peer for one in on_older_timeline(context.view.epoch, heard) if one.up}
+        self._replaced |= {one.peer for one in peers_on_older_timeline(context.view.epoch, heard) if one.up}
         running = (one.peer for one in heard if not (one.silent or one.ended == one.peer.incarnation))
         self.replaced_nodes = frozenset(peer.node for peer in running if peer in self._replaced)
         return bool(self.replaced_nodes)
@@ -138,7 +138,7 @@ class Formation:
         it, and every starting node would back off.
         """
         unsettled = self.unsettled
-        if unsettled is None or purposes.Form() in context.busy:
+        if unsettled is None or purposes.FormCluster() in context.busy:
             return
         if context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision):
             context.log_rule(8, "forming settled by the view", unsettled.peer.node)
@@ -147,7 +147,7 @@ class Formation:
         known = context.view.members.get(unsettled.peer.node)
         if known is not None and unsettled.guarded_key == keys.member(unsettled.peer.node):
             guards = (Unchanged(unsettled.guarded_key, known.revision),)
-            if context.commit(purposes.SettleForming(), guards, (put_member(known.record),)):
+            if context.commit(purposes.CancelFormCluster(), guards, (member_put_op(known.record),)):
                 context.log_rule(8, "consume forming", known.record.node)
 
     @staticmethod
@@ -173,12 +173,12 @@ class Formation:
         if self._written_revision and old.revision > self._written_revision:
             if old.record.suspicion is None:
                 # The recorded coordinator is alive and reaches the store, so back off.
-                self._backoff_until = context.now + BACKOFF_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
+                self._backoff_until = context.now + SUSPICION_BACKOFF_FACTOR * context.timings.declaration_wait_s
             self._written_revision, self._wait_began_at = 0, 0.0
             context.schedule(self._backoff_until)
             return
         if not self._written_revision:
-            self._suspect(context, old)
+            self._record_or_adopt_suspicion(context, old)
             return
         # Lease times can differ between nodes, so wait for the longest of all that are recorded as up (rule 17).
         due = self._wait_began_at + max(
@@ -189,7 +189,7 @@ class Formation:
             return
         self._commit(context, old, "lease_over", boot_id, self._forming_condition(context, old))
 
-    def _suspect(self, context: StepContext, old: Versioned[MemberRecord]) -> None:
+    def _record_or_adopt_suspicion(self, context: StepContext, old: Versioned[MemberRecord]) -> None:
         coordinator = context.view.coordinator
         if coordinator is None:
             return
@@ -207,7 +207,7 @@ class Formation:
             id=f"{context.incarnation}.f{self._count}", author=context.node, epoch=coordinator.record.epoch
         )
         suspected = replace(record, suspicion=suspicion)
-        if context.commit(purposes.SuspectBeforeForming(old.record.incarnation), guards, (put_member(suspected),)):
+        if context.commit(purposes.SuspectBeforeForming(old.record.incarnation), guards, (member_put_op(suspected),)):
             self._adopting = 0
 
     def _commit(
@@ -240,8 +240,8 @@ class Formation:
             before is not None and before.record.state == "up" and before.record.boot_id == boot_id != ""
         )
         writes: list[Write] = [
-            put_member(with_lease_times(me, context.timings.lease_times)),
-            put_coordinator(context.node, view.epoch + 1, machine_kept_running=machine_kept_running),
+            member_put_op(with_lease_times(me, context.timings.lease_times)),
+            coordinator_put_op(context.node, view.epoch + 1, machine_kept_running=machine_kept_running),
             Delete(keys.join(context.node)),
         ]
         if old is not None and old.record.node != context.node:
@@ -259,8 +259,8 @@ class Formation:
                 # No coordinator was heard since `quiet_since`, so the recorded one had lost its authority.
                 stopped_at_s=min(filter(None, times), default=context.wall_s - (context.now - self.quiet_since)),
             )
-            writes.append(put_member(down))
-        if not context.commit(purposes.Form(), tuple(guards), tuple(writes)):
+            writes.append(member_put_op(down))
+        if not context.commit(purposes.FormCluster(), tuple(guards), tuple(writes)):
             return
         context.log_rule(13, why, context.node)
         if old is not None:
@@ -270,7 +270,7 @@ class Formation:
 
     def handle_outcome(
         self,
-        purpose: purposes.SuspectBeforeForming | purposes.Form | purposes.SettleForming,
+        purpose: purposes.SuspectBeforeForming | purposes.FormCluster | purposes.CancelFormCluster,
         outcome: Outcome,
         now: float,
     ) -> None:
@@ -280,7 +280,7 @@ class Formation:
         renew its lease by reading its record (rule 5).
         """
         match outcome:
-            case Responded(result=CommitResult() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
+            case ResponseOutcome(result=CommitResult() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
                 if (
                     result.succeeded
                     and self._suspected is not None
@@ -288,7 +288,7 @@ class Formation:
                 ):
                     self._wait_began_at = now
                     self._written_revision = self._adopting or result.position.revision
-            case Responded():
+            case ResponseOutcome():
                 self.unsettled = None
             case _:
                 pass

@@ -7,10 +7,10 @@ always give the same order.
 
 from __future__ import annotations
 
-from quorate.core.authority.admission import Admissions
-from quorate.core.authority.cluster_formation import Formation
-from quorate.core.authority.coordinator_handover import Handover
-from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.admission import AdmissionController
+from quorate.core.authority.cluster_formation import ClusterFormation
+from quorate.core.authority.coordinator_handover import CoordinatorHandover
+from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Order, Peer, Unsettled
 from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
 from quorate.model.base import MutableState
@@ -20,13 +20,13 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 class MembershipTasks(MutableState):
     """This node's operations in progress: suspicions, admissions, cluster formation and coordinator handover."""
 
-    suspicions: Suspicions
-    admissions: Admissions
-    formation: Formation
-    handover: Handover
+    suspicions: FailureDetector
+    admissions: AdmissionController
+    formation: ClusterFormation
+    handover: CoordinatorHandover
 
 
-def compose(
+def build_sentinel_order(
     context: StepContext, duties: MembershipTasks, *, serial: int, up: bool, leads: bool, leaving: bool
 ) -> Order:
     """Build the order (the complete desired state) that the daemon sends to its sentinel process.
@@ -74,11 +74,11 @@ def compose(
         release_role=coordinator == context.node and (leaving or duties.handover.resigned_epoch == epoch),
         end_all=leaving or _must_stop_all(context),
         lease_times=context.timings.lease_times,
-        may_rest=_may_rest(context, others) if up else (),
+        may_rest=_low_rate_peers(context, others) if up else (),
     )
 
 
-def _may_rest(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...]:
+def _low_rate_peers(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...]:
     """Return the peers that may get fewer heartbeats, because no etcd peer traffic goes to them."""
     voters = context.view.voters | context.view.pending_voters
     if QUORUM_VOTER in voters:  # any node may have to run this etcd member

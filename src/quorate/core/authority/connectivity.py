@@ -11,22 +11,22 @@ from collections.abc import Mapping
 from quorate.model.base import LocalValue
 
 
-class Resign(LocalValue):
+class ResignRemedy(LocalValue):
     """Remedy for a partial partition: the coordinator hands its role to a better connected node."""
 
     to: int
 
 
-class Expel(LocalValue):
+class ExpelRemedy(LocalValue):
     """Remedy for a partial partition: the nodes outside the largest fully connected set must leave."""
 
     nodes: tuple[int, ...]
 
 
-Remedy = Resign | Expel
+PartitionRemedy = ResignRemedy | ExpelRemedy
 
 
-def mutual_pairs(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
+def symmetric_adjacency(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
     """Return a symmetric map of each node's heartbeat peers. A link counts if either end reports it."""
     complete: dict[int, set[int]] = {node: set(row) for node, row in rows.items()}
     for node, row in rows.items():
@@ -35,7 +35,7 @@ def mutual_pairs(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]
     return {node: frozenset(row) for node, row in complete.items()}
 
 
-def largest_connected(nodes: frozenset[int], pairs: Mapping[int, frozenset[int]], coordinator: int) -> frozenset[int]:
+def maximum_clique(nodes: frozenset[int], pairs: Mapping[int, frozenset[int]], coordinator: int) -> frozenset[int]:
     """Return the largest fully connected set of nodes (a maximum clique).
 
     Ties go to the set with the coordinator, then to the set with the lowest ids. Partitions that share no node are
@@ -75,7 +75,7 @@ def _largest_in_part(nodes: set[int], pairs: Mapping[int, frozenset[int]], coord
 
 def choose_remedy(
     coordinator: int, up: frozenset[int], rows: Mapping[int, frozenset[int]], written: Mapping[int, frozenset[int]]
-) -> Remedy | None:
+) -> PartitionRemedy | None:
     """Choose the coordinator's remedy for a partial partition; None if none is needed or would help.
 
     `rows[n]` are the nodes with which n exchanges heartbeats, according to n's heartbeats; nodes that the coordinator
@@ -84,26 +84,26 @@ def choose_remedy(
     A node that reaches etcd but exchanges no heartbeats with the coordinator's side has a blocked heartbeat port,
     because a partition would cut it off from etcd too. It renews its lease through etcd, and is not expelled.
     """
-    pairs = mutual_pairs({**rows, **_written_pairs(up - rows.keys(), written)})
+    pairs = symmetric_adjacency({**rows, **_written_pairs(up - rows.keys(), written)})
     up = frozenset(node for node in up if node == coordinator or pairs.get(node, frozenset()) & up)
     not_heard = up - rows.keys()
     if 2 * len(not_heard) > len(up) - 1:
-        return _remedy_if_most_are_silent(coordinator, up, len(rows.keys() & up) - 1, written)
+        return _remedy_if_most_unreachable(coordinator, up, len(rows.keys() & up) - 1, written)
     # Most nodes are reachable, so it is the unreachable ones that are cut off.
-    up &= _connected(coordinator, pairs)
+    up &= _connected_component(coordinator, pairs)
     others = {node: up - {node} for node in up}
     if others[coordinator] <= pairs.get(coordinator, frozenset()):
         return None
     for node in sorted(up - {coordinator}):
         if others[node] <= pairs.get(node, frozenset()):
-            return Resign(node)
-    kept = largest_connected(up, pairs, coordinator)
+            return ResignRemedy(node)
+    kept = maximum_clique(up, pairs, coordinator)
     if coordinator not in kept:
-        return Resign(min(kept))
-    return Expel(tuple(sorted(up - kept)))
+        return ResignRemedy(min(kept))
+    return ExpelRemedy(tuple(sorted(up - kept)))
 
 
-def _connected(coordinator: int, pairs: Mapping[int, frozenset[int]]) -> frozenset[int]:
+def _connected_component(coordinator: int, pairs: Mapping[int, frozenset[int]]) -> frozenset[int]:
     found, new = {coordinator}, {coordinator}
     while new:
         new = {other for node in new for other in pairs.get(node, frozenset())} - found
@@ -117,9 +117,9 @@ def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[in
     return {node: frozenset(other for other in row if node in hears[other]) for node, row in hears.items()}
 
 
-def _remedy_if_most_are_silent(
+def _remedy_if_most_unreachable(
     coordinator: int, up: frozenset[int], heard: int, written: Mapping[int, frozenset[int]]
-) -> Resign | None:
+) -> ResignRemedy | None:
     """Decide whether the coordinator resigns if fewer than half of the other nodes exchange heartbeats with it.
 
     All these nodes reach the store. The coordinator cannot tell a partition from a blocked port, so it orders no node
@@ -131,4 +131,4 @@ def _remedy_if_most_are_silent(
         mutual = sum(1 for other in row if node in written.get(other, frozenset()))
         if mutual > maximum and 2 * mutual >= len(up) - 1:
             best, maximum = node, mutual
-    return Resign(best) if best else None
+    return ResignRemedy(best) if best else None

@@ -8,21 +8,21 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.connectivity import Expel, Remedy, Resign, choose_remedy
+from quorate.core.authority.connectivity import ExpelRemedy, PartitionRemedy, ResignRemedy, choose_remedy
 from quorate.core.authority.messages import Peer
-from quorate.core.authority.step_context import StepContext, put_coordinator
+from quorate.core.authority.step_context import StepContext, coordinator_put_op
 from quorate.model import keys
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Unchanged
 
-PARTITION_AFTER_SUSPICIONS = 2
+PARTITION_TIMEOUT_FACTOR = 2
 """How long a one-way heartbeat path must last to count as a partition, in suspicion timeouts.
 
 The same applies to a node that cleared a suspicion but stays unreachable. A shorter time is not enough: in
 simulation seed 92 the coordinator itself stalled briefly, and then expelled all other nodes."""
 
 
-class Handover:
+class CoordinatorHandover:
     """Decides when this node gives up or takes over the coordinator role."""
 
     def __init__(self) -> None:
@@ -48,17 +48,17 @@ class Handover:
         lasting = {
             n
             for n, at in self._asymmetric_since.items()
-            if context.now - at >= PARTITION_AFTER_SUSPICIONS * context.suspicion_s(n)
+            if context.now - at >= PARTITION_TIMEOUT_FACTOR * context.suspicion_s(n)
         }
         if self._is_healing(context, up) or not (lasting or any(peer.node in up for peer in cut_off)):
             return ()
         match self._remedy(context, up):
-            case Resign(to=to):
+            case ResignRemedy(to=to):
                 context.log_rule(12, "resign to a better connected node", to)
                 self.resigned_epoch, self._successor = context.view.epoch, to
                 context.schedule(context.now)
                 return ()
-            case Expel(nodes=nodes):
+            case ExpelRemedy(nodes=nodes):
                 return nodes
             case None:
                 return ()
@@ -77,11 +77,11 @@ class Handover:
         context.schedule(self._healing_until)
         return True
 
-    def _remedy(self, context: StepContext, up: frozenset[int]) -> Remedy | None:
+    def _remedy(self, context: StepContext, up: frozenset[int]) -> PartitionRemedy | None:
         heard, node = context.report.heard, context.node
         rows = {h.peer.node: frozenset(h.mutual) for h in heard if h.peer.node in up and not h.silent}
         rows[node] = frozenset(h.peer.node for h in heard if not h.silent and node in h.heard)
-        written = {other: row for other in up if (row := context.view.hears(other)) is not None}
+        written = {other: row for other in up if (row := context.view.reachable_peers(other)) is not None}
         # A suspected node may be dead, so what it wrote may be stale. The coordinator does not resign in its favor
         # before it has cleared the suspicion.
         written |= {n: frozenset() for n, known in context.view.up().items() if known.record.suspicion is not None}
@@ -104,8 +104,8 @@ class Handover:
         if context.now < due:
             context.schedule(due)
             return
-        guards = (Unchanged(keys.COORDINATOR, known.revision), *context.own_guard())
-        if context.commit(purposes.TakeOver(), guards, (put_coordinator(node, epoch + 1),)):
+        guards = (Unchanged(keys.COORDINATOR, known.revision), *context.self_member_guard())
+        if context.commit(purposes.TakeCoordinatorRole(), guards, (coordinator_put_op(node, epoch + 1),)):
             context.log_rule(12, why, known.record.node)
 
     @staticmethod
@@ -118,7 +118,7 @@ class Handover:
         """
         node = successor.record.node
         guards = (Unchanged(keys.COORDINATOR, known.revision), Unchanged(keys.member(node), successor.revision))
-        if context.commit(purposes.TakeOver(), guards, (put_coordinator(node, known.record.epoch + 1),)):
+        if context.commit(purposes.TakeCoordinatorRole(), guards, (coordinator_put_op(node, known.record.epoch + 1),)):
             context.log_rule(12, "hand the role over", node)
 
     def _rank(self, context: StepContext, released: CoordinatorRecord) -> int:

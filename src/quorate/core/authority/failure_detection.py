@@ -16,25 +16,25 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
     Outcome,
-    Responded,
+    ResponseOutcome,
     StepContext,
     attestation_of,
+    coordinator_put_op,
+    member_put_op,
     peer_of,
-    put_coordinator,
-    put_member,
 )
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
 from quorate.model.cluster.membership import MemberRecord, Proof, SuspicionRecord
 from quorate.model.records import CommitResult, Guard, Put, Unchanged
 
-BACKOFF_AFTER_CLEARING_WAITS = 1.0
+SUSPICION_BACKOFF_FACTOR = 1.0
 """Backoff before a peer that cleared a suspicion is suspected again, in multiples of the lease wait.
 
 Meanwhile `connectivity` decides what to do about the peer. The backoff is no longer than that needs, because the
 peer may have died, even before its clearing write committed (rule 7; simulation seed 376)."""
 
-FIRST_CANDIDATES = 2
+IMMEDIATE_TAKEOVER_NODES = 2
 """How many nodes start a takeover immediately when the coordinator fails. Two, in case one is faulty."""
 
 
@@ -47,7 +47,7 @@ def stagger_delay_s(context: StepContext, coordinator: int) -> float:
     if (paces := context.paces) is not None:  # nodes at other sites may notice the silence later
         heard = {node for node in heard if paces.of(node) == paces.base}
     candidates = sorted({context.node, *heard}, key=lambda node: (node not in context.view.voters, node))
-    return max(0, candidates.index(context.node) + 1 - FIRST_CANDIDATES) * context.timings.suspicion_s
+    return max(0, candidates.index(context.node) + 1 - IMMEDIATE_TAKEOVER_NODES) * context.timings.suspicion_s
 
 
 class Suspicion(MutableState):
@@ -74,7 +74,7 @@ class Suspicion(MutableState):
     unsettled: Unsettled | None = None
 
 
-class Suspicions:
+class FailureDetector:
     """Suspects peers whose heartbeats are missing, waits for their leases to expire, and declares them down."""
 
     def __init__(self) -> None:
@@ -93,13 +93,13 @@ class Suspicions:
         """Return the transactions that declare a node down and may still commit (rule 8)."""
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
-    def silent_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
+    def unreachable_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
         """Return the peers that proved to be alive through etcd but still send no heartbeats.
 
         A peer is included from `suspicions` suspicion timeouts after it cleared the suspicion, until the backoff
-        (`BACKOFF_AFTER_CLEARING_WAITS`) ends.
+        (`SUSPICION_BACKOFF_FACTOR`) ends.
         """
-        limit = BACKOFF_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
+        limit = SUSPICION_BACKOFF_FACTOR * context.timings.declaration_wait_s
         return frozenset(
             peer
             for peer, at in self.cleared_at.items()
@@ -217,7 +217,7 @@ class Suspicions:
             if context.now < turn_at:
                 context.schedule(turn_at)
             else:
-                self._record(suspicion, known, context)
+                self._record_or_adopt(suspicion, known, context)
             return
         # The peer requested its last renewal before the wait began. So after (L + G)(1 + ρ)/(1 − ρ), its lease has
         # expired and its resources are stopped or frozen, even with the worst clock drift (rule 7).
@@ -247,7 +247,7 @@ class Suspicions:
         suspicion.limit_logged = True
         return True
 
-    def _record(self, suspicion: Suspicion, known: Versioned[MemberRecord], context: StepContext) -> None:
+    def _record_or_adopt(self, suspicion: Suspicion, known: Versioned[MemberRecord], context: StepContext) -> None:
         coordinator = context.view.coordinator
         if coordinator is None:
             return
@@ -255,7 +255,7 @@ class Suspicions:
         guards = (Unchanged(keys.COORDINATOR, coordinator.revision), Unchanged(keys.member(peer.node), known.revision))
         adoptable = record.suspicion is not None and (record.suspicion.must_leave or not suspicion.must_leave)
         if adoptable:
-            if context.commit(purposes.Suspect(peer.node), guards, ()):
+            if context.commit(purposes.SuspectNode(peer.node), guards, ()):
                 suspicion.adopting = known.revision
                 context.log_rule(5, "adopt suspicion", peer.node)
             return
@@ -273,7 +273,7 @@ class Suspicions:
                 ),
             ),
         )
-        if context.commit(purposes.Suspect(peer.node), guards, (put_member(suspected),)):
+        if context.commit(purposes.SuspectNode(peer.node), guards, (member_put_op(suspected),)):
             suspicion.adopting = 0
             context.log_rule(5, "order to leave" if suspicion.must_leave else "record suspicion", peer.node)
 
@@ -310,10 +310,10 @@ class Suspicions:
             Unchanged(keys.COORDINATOR, coordinator.revision),
             Unchanged(keys.member(peer.node), known.revision),
         )
-        writes: tuple[Put, ...] = (put_member(down),)
+        writes: tuple[Put, ...] = (member_put_op(down),)
         if takeover:
-            guards = (*guards, *context.own_guard())
-            writes = (*writes, put_coordinator(context.node, coordinator.record.epoch + 1))
+            guards = (*guards, *context.self_member_guard())
+            writes = (*writes, coordinator_put_op(context.node, coordinator.record.epoch + 1))
         if context.commit(purposes.DeclareDown(peer.node), guards, writes):
             suspicion.declaration_sent = True
             suspicion.unsettled = Unsettled(
@@ -360,13 +360,13 @@ class Suspicions:
         if not lost:  # keep the suspicion of a lost node, or others would believe that it is alive
             record = replace(record, suspicion=None)
         guards = (Unchanged(keys.member(record.node), known.revision),)
-        context.commit(purposes.SettleDeclaration(suspicion.peer.node), guards, (put_member(record),))
+        context.commit(purposes.CancelDeclareDown(suspicion.peer.node), guards, (member_put_op(record),))
 
     # ---------------------------------------------------------------- responses
 
     def handle_outcome(
         self,
-        purpose: purposes.Suspect | purposes.DeclareDown | purposes.SettleDeclaration,
+        purpose: purposes.SuspectNode | purposes.DeclareDown | purposes.CancelDeclareDown,
         outcome: Outcome,
         now: float,
     ) -> None:
@@ -375,8 +375,8 @@ class Suspicions:
             if suspicion.peer.node != purpose.node:
                 continue
             match outcome:
-                case Responded(result=CommitResult() as result):
-                    if isinstance(purpose, purposes.Suspect):
+                case ResponseOutcome(result=CommitResult() as result):
+                    if isinstance(purpose, purposes.SuspectNode):
                         if result.succeeded:
                             self._start_wait(suspicion, result, now)
                     else:

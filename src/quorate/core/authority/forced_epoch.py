@@ -11,7 +11,7 @@ from typing import Final
 from quorate.core.authority.messages import Heard
 
 EPOCHS_PER_TIMELINE: Final = 1_000_000
-EPOCH_STEP: Final = 1000
+LEGACY_FORCED_EPOCH_INCREMENT: Final = 1000
 """Amount by which release 1.0 raises the coordinator epoch when it forces quorum."""
 
 
@@ -25,12 +25,12 @@ def forced_epoch(epoch: int, wall_s: float) -> int:
     return max(timeline_of(epoch) + 1, int(wall_s)) * EPOCHS_PER_TIMELINE
 
 
-def on_newer_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
+def peers_on_newer_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
     """Return the reachable peers on which quorum was forced after `epoch`; none if `epoch` is 0 (unknown)."""
     return [one for one in heard if epoch and not one.silent and timeline_of(one.epoch) > timeline_of(epoch)]
 
 
-def on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
+def peers_on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
     """Return the reachable peers that still use the cluster database from before a forced quorum."""
     return [one for one in heard if one.epoch and not one.silent and timeline_of(one.epoch) < timeline_of(epoch)]
 
@@ -41,4 +41,6 @@ def is_superseded(epoch: int, heard: Iterable[Heard]) -> bool:
     Both stores use the same revisions for different changes, so no watch can bring such a cache up to date. An empty
     cache has epoch 0.
     """
-    return epoch > 0 and any(one.acting and not one.silent and one.epoch > epoch + EPOCH_STEP // 2 for one in heard)
+    return epoch > 0 and any(
+        one.acting and not one.silent and one.epoch > epoch + LEGACY_FORCED_EPOCH_INCREMENT // 2 for one in heard
+    )

@@ -20,13 +20,13 @@ from typing import Final
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
 from quorate.core.authority.suspension import SuspendLimitsByGroup, Suspension
-from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, LeaseTimes, Timings
+from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, LeaseTimes, Timings
 
-EXPIRED: Final = "the lease expired"
+LEASE_EXPIRED_REASON: Final = "the lease expired"
 
 
 @dataclass(frozen=True, slots=True)
-class StopAll:
+class StopAllResources:
     """Lease effect: stop all resources of this node's incarnation now, then call `confirm_stopped`."""
 
     incarnation: str
@@ -34,7 +34,7 @@ class StopAll:
 
 
 @dataclass(frozen=True, slots=True)
-class LeaseExtended:
+class PublishLeaseExpiry:
     """Lease effect: resources may run until `until`, in seconds since boot.
 
     The caller passes the expiry time on to the resource hosts (shared memory), the nftables filter and the watchdog.
@@ -47,7 +47,7 @@ class LeaseExtended:
 
 
 @dataclass(frozen=True, slots=True)
-class Suspend:
+class FreezeGroups:
     """Lease effect: freeze `groups`, stop all other resources, then call `confirm_frozen`.
 
     Frozen resource hosts cannot stop anything, so the kernel must kill the caller if it has not issued all commands
@@ -61,30 +61,30 @@ class Suspend:
 
 
 @dataclass(frozen=True, slots=True)
-class KillFrozenExcept:
+class KillFrozenGroups:
     """Lease effect: kill all frozen groups except `groups` without thawing them, then call `confirm_frozen`."""
 
     groups: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)
-class Resume:
+class ThawGroups:
     """Lease effect: thaw the frozen groups. The kernel must kill the caller if it misses the deadline `by`."""
 
     by: float
 
 
 @dataclass(frozen=True, slots=True)
-class DaemonHung:
+class ReportDaemonHang:
     """Effect: report that the daemon has made no progress within the hang timeout."""
 
     age_s: float
 
 
-Effect = StopAll | LeaseExtended | Suspend | KillFrozenExcept | Resume | DaemonHung
+LeaseEffect = StopAllResources | PublishLeaseExpiry | FreezeGroups | KillFrozenGroups | ThawGroups | ReportDaemonHang
 
 
-class Phase(Enum):
+class LeasePhase(Enum):
     """Lifecycle phase of a node's lease. Phases only advance, except that a renewal ends a suspension."""
 
     NONE = "the daemon has not named an incarnation yet"
@@ -109,9 +109,9 @@ class LeaseState:
     ending_s: float
 
 
-MAY_RUN: Final = (Phase.GRANTED, Phase.SUSPENDING, Phase.SUSPENDED, Phase.TERMINATING)
+ACTIVE_PHASES: Final = (LeasePhase.GRANTED, LeasePhase.SUSPENDING, LeasePhase.SUSPENDED, LeasePhase.TERMINATING)
 """The phases in which resources of the current incarnation can exist."""
-REVOKED: Final = (Phase.NONE, Phase.TERMINATING, Phase.ENDED)
+REVOKED_PHASES: Final = (LeasePhase.NONE, LeasePhase.TERMINATING, LeasePhase.ENDED)
 """The phases in which no message can grant or renew a lease."""
 
 
@@ -152,23 +152,23 @@ class Lease:
         """The order for which `_all_acknowledged_at` was calculated; None if it must be calculated again."""
         self._progress_at = now
         self._hung = False
-        """True if `DaemonHung` was returned since the daemon last made progress."""
+        """True if `ReportDaemonHang` was returned since the daemon last made progress."""
 
     # ---------------------------------------------------------------- current state
 
     @property
-    def phase(self) -> Phase:
+    def phase(self) -> LeasePhase:
         """The lifecycle phase of the lease of this node's current incarnation."""
         incarnation = self.order.incarnation
         if incarnation == "":
-            return Phase.NONE
+            return LeasePhase.NONE
         if incarnation == self.ended:
-            return Phase.ENDED
+            return LeasePhase.ENDED
         if incarnation == self._ending:
-            return Phase.TERMINATING
+            return LeasePhase.TERMINATING
         if self.suspension is not None:
-            return Phase.SUSPENDED if self.suspension.settle_by is None else Phase.SUSPENDING
-        return Phase.GRANTED if self.lease_until > 0.0 else Phase.WAITING
+            return LeasePhase.SUSPENDED if self.suspension.settle_by is None else LeasePhase.SUSPENDING
+        return LeasePhase.GRANTED if self.lease_until > 0.0 else LeasePhase.WAITING
 
     @property
     def times(self) -> LeaseTimes:
@@ -182,24 +182,24 @@ class Lease:
     @property
     def revoked(self) -> bool:
         """True if no message can grant or renew a lease of the current incarnation (rule 10)."""
-        return self.phase in REVOKED
+        return self.phase in REVOKED_PHASES
 
     def is_valid(self, now: float) -> bool:
         """Return True if the lease is granted and unexpired at `now`, so that resources may run (rule 1)."""
-        return now < self.lease_until and self.phase is Phase.GRANTED
+        return now < self.lease_until and self.phase is LeasePhase.GRANTED
 
     def is_safe(self, now: float) -> bool:
         """Return True if nothing runs without a lease: the lease is valid, or no resource can run."""
-        return self.is_valid(now) or self.phase not in MAY_RUN or self.phase is Phase.SUSPENDED
+        return self.is_valid(now) or self.phase not in ACTIVE_PHASES or self.phase is LeasePhase.SUSPENDED
 
     def is_valid_or_suspended(self, now: float) -> bool:
         """Return True if the lease is valid, or if the resource hosts are (about to be) frozen until it is renewed."""
-        about_to_freeze = self.phase is Phase.GRANTED and self.limits is not None and now < self._freeze_by
+        about_to_freeze = self.phase is LeasePhase.GRANTED and self.limits is not None and now < self._freeze_by
         return self.is_valid(now) or about_to_freeze or self.suspension is not None
 
     @property
     def _freeze_by(self) -> float:
-        return self.lease_until + FREEZING_FRACTION * self.ending_s
+        return self.lease_until + FREEZE_DEADLINE_FRACTION * self.ending_s
 
     def acting(self, now: float) -> bool:
         """Return True if this node may act as coordinator at `now` (rule 4).
@@ -250,7 +250,7 @@ class Lease:
         due = [] if self._hung else [self._progress_at + self.timings.hang_limit_s]
         if self.suspension is not None:
             due.append(self.suspension.deadline(self.limits or {}))
-        elif self.phase is Phase.GRANTED:
+        elif self.phase is LeasePhase.GRANTED:
             due.append(self.lease_until)
         return min(due, default=None)
 
@@ -279,7 +279,7 @@ class Lease:
 
     # ---------------------------------------------------------------- events
 
-    def apply_order(self, order: Order, now: float) -> tuple[Effect, ...]:
+    def apply_order(self, order: Order, now: float) -> tuple[LeaseEffect, ...]:
         """Apply the desired state that the daemon sent, and return the effects for the sentinel to execute.
 
         A new incarnation begins only after the previous one has ended, because other nodes take it as evidence that
@@ -289,7 +289,7 @@ class Lease:
         previous = self.order.incarnation
         if order.incarnation == "" and previous != "":
             return ()  # a daemon that does not know this node's incarnation yet cannot give orders about it
-        if order.incarnation != previous and self.phase in MAY_RUN:
+        if order.incarnation != previous and self.phase in ACTIVE_PHASES:
             self._next_order = order
             return self._revoke("the daemon asks for a new incarnation", now)
         # The sentinel learned a newer epoch from a coordinator's heartbeat, and the daemon does not know it yet.
@@ -310,7 +310,7 @@ class Lease:
             return self._revoke("ordered by the daemon", now)
         return self._renew_as_coordinator(now)
 
-    def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:
+    def renew(self, renewal: Renewal, now: float) -> tuple[LeaseEffect, ...]:
         """Renew the lease, because the store has confirmed this node's member record (rules 3 and 4)."""
         self.record_progress(now)
         if self.revoked or renewal.incarnation != self.order.incarnation or not self.order.up:
@@ -320,7 +320,7 @@ class Lease:
             self._store_role_until = max(self._store_role_until, until)
         return self._extend(until, now)
 
-    def learn_epoch(self, heartbeat: Heartbeat) -> None:
+    def adopt_epoch(self, heartbeat: Heartbeat) -> None:
         """Adopt a newer coordinator epoch from that coordinator's heartbeat, before the daemon reports it.
 
         The new coordinator must be able to renew this node's lease while this node's daemon hangs (rule 12). This is
@@ -382,7 +382,7 @@ class Lease:
             return None
         return Acknowledgement(heartbeat.sender, Peer(self.node, self.order.incarnation), heartbeat.epoch, sent_at)
 
-    def handle_acknowledgement(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
+    def handle_acknowledgement(self, ack: Acknowledgement, now: float) -> tuple[LeaseEffect, ...]:
         """Renew the lease, because a peer acknowledged one of our heartbeats.
 
         The lease counts from when the heartbeat was sent, so a delayed acknowledgement gains no time (rules 1 and 2).
@@ -405,7 +405,7 @@ class Lease:
             return self._extend(ack.sent_at + self.times.lease_s, now)
         return ()
 
-    def confirm_stopped(self, incarnation: str, now: float) -> tuple[Effect, ...]:
+    def confirm_stopped(self, incarnation: str, now: float) -> tuple[LeaseEffect, ...]:
         """Record that all resources of `incarnation` have stopped, so that the sentinel tells the other nodes."""
         self.ended = incarnation
         if self._ending == incarnation:
@@ -413,29 +413,29 @@ class Lease:
         following, self._next_order = self._next_order, None
         return self.apply_order(following, now) if following is not None else ()
 
-    def confirm_frozen(self, frozen: frozenset[str], now: float) -> tuple[Effect, ...]:
+    def confirm_frozen(self, frozen: frozenset[str], now: float) -> tuple[LeaseEffect, ...]:
         """Record that the groups in `frozen` are confirmed frozen, and that all other resources have stopped."""
         if self.suspension is None:
             return ()
         self.suspension = replace(self.suspension, groups=self.suspension.groups & frozen, settle_by=None)
-        return self._check_suspension(self.suspension, now) or self._renew_as_coordinator(now)
+        return self._enforce_suspend_limits(self.suspension, now) or self._renew_as_coordinator(now)
 
-    def tick(self, now: float) -> tuple[Effect, ...]:
+    def tick(self, now: float) -> tuple[LeaseEffect, ...]:
         """Check whether the lease has expired or the daemon hangs, and return the resulting effects.
 
         A coordinator whose daemon hangs releases the role, because it cannot fail over groups. Its groups keep running.
         """
-        effects: list[Effect] = []
-        if self.phase is Phase.GRANTED and now >= self.lease_until:
+        effects: list[LeaseEffect] = []
+        if self.phase is LeasePhase.GRANTED and now >= self.lease_until:
             effects += self._expire(now)
         elif self.suspension is not None and now >= self.suspension.deadline(self.limits or {}):
-            effects += self._check_suspension(self.suspension, now)
+            effects += self._enforce_suspend_limits(self.suspension, now)
         age = now - self._progress_at
         if age >= self.timings.hang_limit_s and not self._hung:
             self._hung = True
             if self.order.coordinator == self.node:
                 self.released_epoch = max(self.released_epoch, self.order.epoch)
-            effects.append(DaemonHung(age))
+            effects.append(ReportDaemonHang(age))
         return tuple(effects)
 
     def release_role(self) -> None:
@@ -443,30 +443,30 @@ class Lease:
         if self.order.coordinator == self.node:
             self.released_epoch = max(self.released_epoch, self.order.epoch)
 
-    def revoke(self, reason: str, now: float) -> tuple[Effect, ...]:
+    def revoke(self, reason: str, now: float) -> tuple[LeaseEffect, ...]:
         """Revoke the lease of the current incarnation permanently, and stop all its resources."""
         return () if self.revoked else self._revoke(reason, now)
 
     # ---------------------------------------------------------------- internals
 
-    def _renew_as_coordinator(self, now: float) -> tuple[Effect, ...]:
+    def _renew_as_coordinator(self, now: float) -> tuple[LeaseEffect, ...]:
         return self._extend(self._role_until(), now) if self._has_role else ()
 
-    def _extend(self, until: float, now: float) -> tuple[Effect, ...]:
+    def _extend(self, until: float, now: float) -> tuple[LeaseEffect, ...]:
         if until <= self.lease_until or until <= now:
             return ()
         resumes = self.suspension is not None
         if resumes and not self._may_resume(until, now):
             return ()
         self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
-        moved = LeaseExtended(self.order.incarnation, until, self.ending_s)
-        return (moved, Resume(until)) if resumes else (moved,)
+        moved = PublishLeaseExpiry(self.order.incarnation, until, self.ending_s)
+        return (moved, ThawGroups(until)) if resumes else (moved,)
 
     def _may_resume(self, until: float, now: float) -> bool:
         """Return True if freezing has finished, and the renewed lease leaves enough time to thaw the groups."""
-        return self.phase is Phase.SUSPENDED and until - now >= self.times.lease_s / 2
+        return self.phase is LeasePhase.SUSPENDED and until - now >= self.times.lease_s / 2
 
-    def _expire(self, now: float) -> tuple[Effect, ...]:
+    def _expire(self, now: float) -> tuple[LeaseEffect, ...]:
         """Suspend the groups that allow it, unless the resource hosts may have begun to stop them (rule 15).
 
         The node cannot know whether another one takes over. Frozen groups are inactive, but can resume if none does.
@@ -475,10 +475,14 @@ class Lease:
         if self.limits is not None and now < self._freeze_by:
             self.suspension = Suspension.begin(self.limits, self.lease_until, now)
         if self.suspension is None:
-            return self._revoke(EXPIRED, now)
-        return (Suspend(self.suspension.groups, self._freeze_by, self.lease_until + ENDING_FRACTION * self.ending_s),)
+            return self._revoke(LEASE_EXPIRED_REASON, now)
+        return (
+            FreezeGroups(
+                self.suspension.groups, self._freeze_by, self.lease_until + KILL_DEADLINE_FRACTION * self.ending_s
+            ),
+        )
 
-    def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
+    def _enforce_suspend_limits(self, suspension: Suspension, now: float) -> tuple[LeaseEffect, ...]:
         if suspension.settle_by is not None and now >= suspension.settle_by:
             return self._revoke("something was neither frozen nor killed in time", now)
         kept = suspension.groups_within_limit(self.limits or {}, now)
@@ -488,9 +492,9 @@ class Lease:
         if kept == suspension.groups:
             return ()
         self.suspension = reduced
-        return (KillFrozenExcept(kept),)
+        return (KillFrozenGroups(kept),)
 
-    def _revoke(self, reason: str, now: float) -> tuple[Effect, ...]:
+    def _revoke(self, reason: str, now: float) -> tuple[LeaseEffect, ...]:
         self._ending, self.suspension = self.order.incarnation, None
         self.lease_until = min(self.lease_until, now) if self.lease_until > 0.0 else now
-        return (StopAll(self.order.incarnation, reason),)
+        return (StopAllResources(self.order.incarnation, reason),)

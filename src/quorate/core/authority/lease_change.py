@@ -13,10 +13,10 @@ from quorate.core.authority.step_context import (
     CommitRequest,
     Outcome,
     Request,
-    Responded,
+    ResponseOutcome,
     StepContext,
     lease_times_of,
-    put_member,
+    member_put_op,
     with_lease_times,
 )
 from quorate.core.authority.timings import LeaseTimes
@@ -26,7 +26,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.records import CommitResult, Put, Unchanged
 
 
-class LeaseChange:
+class LeaseTimeAdjuster:
     """State machine that safely lengthens or shortens this node's lease while resources run."""
 
     def __init__(self, in_use: LeaseTimes) -> None:
@@ -67,12 +67,12 @@ class LeaseChange:
     def _record(context: StepContext, times: LeaseTimes) -> bool:
         me = context.view.members[context.node]
         guards = (Unchanged(keys.member(context.node), me.revision),)
-        return context.commit(purposes.RecordLeaseTimes(), guards, (put_member(with_lease_times(me.record, times)),))
+        return context.commit(purposes.RecordLeaseTimes(), guards, (member_put_op(with_lease_times(me.record, times)),))
 
     def handle_outcome(self, request: Request, outcome: Outcome, incarnation: str) -> None:
         """Start using the new lease times once etcd confirms their write. No earlier write can commit then."""
         match request, outcome:
-            case CommitRequest(writes=(Put(value=value),)), Responded(result=CommitResult(succeeded=True)):
+            case CommitRequest(writes=(Put(value=value),)), ResponseOutcome(result=CommitResult(succeeded=True)):
                 written = decode(value, MemberRecord)
                 if written.incarnation == incarnation:
                     self.in_use = lease_times_of(written, self.in_use)

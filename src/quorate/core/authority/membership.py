@@ -11,25 +11,25 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from quorate.core.authority import purposes
-from quorate.core.authority.admission import Admissions
+from quorate.core.authority.admission import AdmissionController
 from quorate.core.authority.authority_view import AuthorityView, Versioned
-from quorate.core.authority.cluster_formation import Formation
-from quorate.core.authority.compose_order import MembershipTasks, compose
-from quorate.core.authority.coordinator_handover import PARTITION_AFTER_SUSPICIONS, Handover
-from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.cluster_formation import ClusterFormation
+from quorate.core.authority.compose_order import MembershipTasks, build_sentinel_order
+from quorate.core.authority.coordinator_handover import PARTITION_TIMEOUT_FACTOR, CoordinatorHandover
+from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.heartbeat_intervals import PeerTimings
-from quorate.core.authority.lease_change import LeaseChange
+from quorate.core.authority.lease_change import LeaseTimeAdjuster
 from quorate.core.authority.messages import Order, Peer, Renewal, Report
-from quorate.core.authority.renewal import apply_response, renew, renewal_from
+from quorate.core.authority.renewal import apply_response, renew_lease_via_store, renewal_from_response
 from quorate.core.authority.single_node_lease import SingleNodeLease
 from quorate.core.authority.step_context import (
     Outcome,
     Request,
-    Responded,
-    RuleNote,
+    ResponseOutcome,
+    RuleLogEntry,
     StepContext,
+    member_put_op,
     peer_of,
-    put_member,
     with_lease_times,
 )
 from quorate.core.authority.suspicion_delay import SuspicionDelay
@@ -40,16 +40,16 @@ from quorate.model.cluster.membership import JoinRequest, MemberRecord, Proof
 from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.model.records import Absent, Put, Unchanged
 
-HOST_WAIT_S = 5.0
+RESOURCE_HOST_WAIT_S = 5.0
 """How long a starting node waits for its resource host process before it joins the cluster anyway."""
 
 
-class MembershipStep(LocalValue):
+class MembershipStepResult(LocalValue):
     """Output of one `Membership` step: the sentinel's desired state, etcd requests and the next deadline."""
 
     order: Order
     requests: tuple[Request, ...]
-    notes: tuple[RuleNote, ...]
+    notes: tuple[RuleLogEntry, ...]
     deadline: float | None
     lease_margin_s: float | None = None
     """If set, run the next step when the remaining lease time falls below this many seconds."""
@@ -66,12 +66,12 @@ class Membership:
         boot_id: str,
         new_incarnation: Callable[[], str],
         now: float,
-        suspicions: type[Suspicions] = Suspicions,
-        admissions: type[Admissions] = Admissions,
-        formation: type[Formation] = Formation,
-        handover: type[Handover] = Handover,
+        suspicions: type[FailureDetector] = FailureDetector,
+        admissions: type[AdmissionController] = AdmissionController,
+        formation: type[ClusterFormation] = ClusterFormation,
+        handover: type[CoordinatorHandover] = CoordinatorHandover,
         suspicion_delay: type[SuspicionDelay] = SuspicionDelay,
-        lease_change: type[LeaseChange] = LeaseChange,
+        lease_change: type[LeaseTimeAdjuster] = LeaseTimeAdjuster,
     ) -> None:
         """Initialize the state machine. The last six arguments inject the classes that implement the protocol."""
         self.node = node
@@ -168,18 +168,18 @@ class Membership:
 
     def step(
         self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
-    ) -> MembershipStep:
+    ) -> MembershipStepResult:
         """Run one step of the membership protocol. `busy` are the purposes of the etcd requests in flight."""
         if not self._adopted:  # send no new order until the previous daemon's state is known
-            return MembershipStep(self._order, (), (), None)
+            return MembershipStepResult(self._order, (), (), None)
         if view.position.revision == 0 and not self.leaving:
             # This daemon has read nothing from the store yet, so the previous daemon's order stays in effect. An order
             # built from an empty view would take the lease from a healthy node if the store is down, too.
-            return MembershipStep(self._order, (), (), None)
+            return MembershipStepResult(self._order, (), (), None)
         context = StepContext(self.node, self.timings_in_use, now, view, report, self.incarnation, busy)
         context.paces, context.wall_s, context.stopped_at_s = self.paces, self.wall_s, self._stopped_at_s
-        silent = self._suspicion_delay.silent_peers(context)
-        self._step_own_incarnation(context)
+        silent = self._suspicion_delay.unreachable_peers(context)
+        self._step_incarnation(context)
         context.incarnation = self.incarnation
         if view.epoch != self._epoch:
             self._epoch = view.epoch
@@ -189,18 +189,18 @@ class Membership:
         is_coordinator = up and self.is_coordinator(view, report)
         # A node that cannot get a lease any more must not clear a suspicion: nobody would take its groups over.
         if up and not (self.leaving or self.is_giving_up or report.is_ending):
-            renew(context, leads=is_coordinator, proved_at=self._proved_at)
+            renew_lease_via_store(context, leads=is_coordinator, proved_at=self._proved_at)
             self._lease_change.step(
                 context, self.single_node_lease.wanted(context, self.timings.lease_times), self._order
             )
             context.timings = self.timings_in_use
             if is_coordinator:
-                self._lead(context, silent)
+                self._step_as_coordinator(context, silent)
             else:
-                self._follow(context, silent)
+                self._monitor_coordinator(context, silent)
         serial = self._order.serial
         leaving = self.leaving or self.is_giving_up
-        wanted = compose(context, self._tasks, serial=serial, up=up, leads=is_coordinator, leaving=leaving)
+        wanted = build_sentinel_order(context, self._tasks, serial=serial, up=up, leads=is_coordinator, leaving=leaving)
         order = self._order = self._order if wanted == self._order else replace(wanted, serial=serial + 1)
         self._tasks.suspicions.record_order(order.serial, context)
         self._tasks.admissions.record_order(order.serial, context)
@@ -208,7 +208,9 @@ class Membership:
         future = [when for when in context.deadlines if when > now]
         immediate = any(when <= now for when in context.deadlines) and report.serial >= order.serial
         deadline = now if immediate else min(future, default=None)
-        return MembershipStep(order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s)
+        return MembershipStepResult(
+            order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s
+        )
 
     def adopt(self, report: Report) -> None:
         """Restore the incarnation and the in-doubt transactions of the previous daemon from the sentinel.
@@ -233,7 +235,7 @@ class Membership:
 
     # ---------------------------------------------------------------- this node's own incarnation
 
-    def _step_own_incarnation(self, context: StepContext) -> None:
+    def _step_incarnation(self, context: StepContext) -> None:
         view, report = context.view, context.report
         if view.position.revision == 0:
             return
@@ -249,10 +251,10 @@ class Membership:
         if me is not None and self.is_up(view) and self._keeps_others_from_forming(context, me):
             self.give_up()  # after a stall, a sentinel can report an expired lease that it has not revoked yet
             if self._order.end_all and context.sentinel_confirmed(self._order.serial):
-                self._write_own_end(context, me, "lease_over")
+                self._declare_self_down(context, me, "lease_over")
         if self.leaving or must_leave or (self.is_giving_up and self.is_up(view)):
             if ended and self.is_up(view) and me is not None:
-                self._write_own_end(context, me, "released" if self.leaving else "ended")
+                self._declare_self_down(context, me, "released" if self.leaving else "ended")
             elif ended and self.leaving:
                 self.left = True
             return
@@ -260,7 +262,7 @@ class Membership:
             context.log_rule(3, "new incarnation", self.node)
             self._begin_incarnation(context)
         if not self.is_up(view) and not replaced and self.compatible and view.is_listed(self.node):
-            self._ask_to_join(context)  # an evicted node neither asks to be admitted nor forms
+            self._join_or_form(context)  # an evicted node neither asks to be admitted nor forms
 
     def _keeps_others_from_forming(self, context: StepContext, me: Versioned[MemberRecord]) -> bool:
         """Return True if this node must declare itself down, so that a joining node can form the cluster (rule 13).
@@ -291,7 +293,7 @@ class Membership:
         self._tasks.handover.resigned_epoch = 0
         self._incarnation_began_at = context.now
 
-    def _write_own_end(self, context: StepContext, me: Versioned[MemberRecord], end: Proof) -> None:
+    def _declare_self_down(self, context: StepContext, me: Versioned[MemberRecord], end: Proof) -> None:
         down = MemberRecord(
             node=self.node,
             state="down",
@@ -302,7 +304,7 @@ class Membership:
             stopped_at_s=self._lease_end(context),
         )
         guards = (Unchanged(keys.member(self.node), me.revision),)
-        if not context.commit(purposes.WriteOwnEnd(), guards, (put_member(down),)):
+        if not context.commit(purposes.DeclareSelfDown(), guards, (member_put_op(down),)):
             return
         if end == "lease_over":
             context.log_rule(13, "declares itself down", self.node)
@@ -311,12 +313,12 @@ class Membership:
         else:
             context.log_rule(3, "order obeyed", self.node)
 
-    def _ask_to_join(self, context: StepContext) -> None:
+    def _join_or_form(self, context: StepContext) -> None:
         view = context.view
         mine = view.joins.get(self.node)
-        waits_for_host = not self.can_host and context.now - self._incarnation_began_at < HOST_WAIT_S
+        waits_for_host = not self.can_host and context.now - self._incarnation_began_at < RESOURCE_HOST_WAIT_S
         if waits_for_host:
-            context.schedule(self._incarnation_began_at + HOST_WAIT_S)
+            context.schedule(self._incarnation_began_at + RESOURCE_HOST_WAIT_S)
         elif mine is None or mine.record.incarnation != self.incarnation:
             request = JoinRequest(
                 node=self.node,
@@ -330,7 +332,7 @@ class Membership:
             # Without the guard, a repeated request could arrive after the admission, and would never be deleted.
             known, key = view.members.get(self.node), keys.member(self.node)
             not_admitted = Absent(key) if known is None else Unchanged(key, known.revision)
-            context.commit(purposes.Join(), (not_admitted,), (Put(keys.join(self.node), encode(request)),))
+            context.commit(purposes.RequestJoin(), (not_admitted,), (Put(keys.join(self.node), encode(request)),))
         formation = self._tasks.formation
         if self.may_form and (self.links_up or formation.unsettled is not None):
             formation.step(context, self.boot_id, self.awaited)
@@ -339,17 +341,19 @@ class Membership:
 
     # ---------------------------------------------------------------- tasks concerning other nodes
 
-    def _lead(self, context: StepContext, silent: frozenset[Peer]) -> None:
+    def _step_as_coordinator(self, context: StepContext, silent: frozenset[Peer]) -> None:
         view = context.view
         self._tasks.suspicions.drop_obsolete(context, silent)
-        quiet = self._tasks.suspicions.silent_but_alive(context.now, context)
+        quiet = self._tasks.suspicions.unreachable_but_alive(context.now, context)
         for node, known in view.up().items():
             if node == self.node:
                 continue
             peer = peer_of(known.record)
             if context.has_confirmed_end(peer) or (peer in silent and peer not in quiet):
                 self._tasks.suspicions.start(peer, context)
-        cut_off = self._tasks.suspicions.silent_but_alive(context.now, context, suspicions=PARTITION_AFTER_SUSPICIONS)
+        cut_off = self._tasks.suspicions.unreachable_but_alive(
+            context.now, context, suspicions=PARTITION_TIMEOUT_FACTOR
+        )
         for node in self._tasks.handover.resolve_partitions(context, cut_off):
             if context.view.expulsions_left == 0:
                 break
@@ -357,7 +361,7 @@ class Membership:
         self._tasks.suspicions.advance(context, silent, takeover=False)
         self._tasks.admissions.step(context)
 
-    def _follow(self, context: StepContext, silent: frozenset[Peer]) -> None:
+    def _monitor_coordinator(self, context: StepContext, silent: frozenset[Peer]) -> None:
         known = context.view.coordinator
         if known is None:
             return
@@ -374,7 +378,7 @@ class Membership:
         if heard is not None and heard.released_epoch >= known.record.epoch:
             self._tasks.handover.take_over(context, known, "the coordinator confirmed its role released")
         self._tasks.suspicions.drop_obsolete(context, silent)
-        quiet = self._tasks.suspicions.silent_but_alive(context.now, context)
+        quiet = self._tasks.suspicions.unreachable_but_alive(context.now, context)
         if context.has_confirmed_end(peer) or (peer in silent and peer not in quiet):
             self._tasks.suspicions.start(peer, context)
         self._tasks.suspicions.advance(context, silent, takeover=True)
@@ -385,22 +389,22 @@ class Membership:
         """Process the outcome of an etcd request. Return the lease renewal that it justifies, or None."""
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
-        if isinstance(outcome, Responded):
+        if isinstance(outcome, ResponseOutcome):
             apply_response(request, outcome.result, view)
         match purpose:
-            case purposes.Suspect() | purposes.DeclareDown() | purposes.SettleDeclaration():
+            case purposes.SuspectNode() | purposes.DeclareDown() | purposes.CancelDeclareDown():
                 self._tasks.suspicions.handle_outcome(purpose, outcome, now)
-            case purposes.Admit() | purposes.WithdrawAdmission():
+            case purposes.AdmitNode() | purposes.WithdrawAdmission():
                 self._tasks.admissions.handle_outcome(purpose.node, outcome)
-            case purposes.SuspectBeforeForming() | purposes.Form() | purposes.SettleForming():
+            case purposes.SuspectBeforeForming() | purposes.FormCluster() | purposes.CancelFormCluster():
                 self._tasks.formation.handle_outcome(purpose, outcome, now)
             case purposes.RenewLease() | purposes.ClearSuspicion():
-                if isinstance(outcome, Responded):
-                    renewal = renewal_from(self.node, self.incarnation, request, outcome)
+                if isinstance(outcome, ResponseOutcome):
+                    renewal = renewal_from_response(self.node, self.incarnation, request, outcome)
                     self._proved_at = now if renewal is not None else self._proved_at
                     return renewal
             case purposes.RecordLeaseTimes():
                 self._lease_change.handle_outcome(request, outcome, self.incarnation)
-            case purposes.Join() | purposes.WriteOwnEnd() | purposes.TakeOver():
+            case purposes.RequestJoin() | purposes.DeclareSelfDown() | purposes.TakeCoordinatorRole():
                 pass  # the next step finds the result in the view
         return None

@@ -9,11 +9,11 @@ from quorate.model.base import LocalValue
 from quorate.model.keys import StatusKind
 
 
-class Join(LocalValue):
+class RequestJoin(LocalValue):
     """Tag of the etcd write that asks the coordinator to admit this node (rule 11)."""
 
 
-class WriteOwnEnd(LocalValue):
+class DeclareSelfDown(LocalValue):
     """Tag of the etcd write by which this node declares itself down, so that its groups can fail over."""
 
 
@@ -29,11 +29,11 @@ class RecordLeaseTimes(LocalValue):
     """Tag of the etcd write that stores this node's lease and self-fencing times in its member record."""
 
 
-class TakeOver(LocalValue):
+class TakeCoordinatorRole(LocalValue):
     """Tag of the etcd write that makes this node, or its chosen successor, the coordinator (rule 12)."""
 
 
-class Suspect(LocalValue):
+class SuspectNode(LocalValue):
     """Tag of the etcd write that marks a node as suspected to be down (rule 5)."""
 
     node: int
@@ -45,13 +45,13 @@ class DeclareDown(LocalValue):
     node: int
 
 
-class SettleDeclaration(LocalValue):
+class CancelDeclareDown(LocalValue):
     """Tag of the etcd write that cancels an in-doubt node-down transaction, so it cannot commit late."""
 
     node: int
 
 
-class Admit(LocalValue):
+class AdmitNode(LocalValue):
     """Tag of the etcd write that admits a joining node to the cluster (rule 11)."""
 
     node: int
@@ -69,34 +69,34 @@ class SuspectBeforeForming(LocalValue):
     incarnation: str
 
 
-class Form(LocalValue):
+class FormCluster(LocalValue):
     """Tag of the etcd write that forms the cluster, with this node as coordinator (rule 13)."""
 
 
-class SettleForming(LocalValue):
+class CancelFormCluster(LocalValue):
     """Tag of the etcd write that cancels an in-doubt cluster formation, so it cannot commit late."""
 
 
 MembershipPurpose = (
-    Join
-    | WriteOwnEnd
+    RequestJoin
+    | DeclareSelfDown
     | RenewLease
     | ClearSuspicion
     | RecordLeaseTimes
-    | TakeOver
-    | Suspect
+    | TakeCoordinatorRole
+    | SuspectNode
     | DeclareDown
-    | SettleDeclaration
-    | Admit
+    | CancelDeclareDown
+    | AdmitNode
     | WithdrawAdmission
     | SuspectBeforeForming
-    | Form
-    | SettleForming
+    | FormCluster
+    | CancelFormCluster
 )
 """The tags of the etcd requests whose outcomes are routed to `Membership`."""
 
 
-class Assign(LocalValue):
+class AssignGroups(LocalValue):
     """Tag of the coordinator's etcd write that assigns groups to nodes."""
 
 
@@ -104,7 +104,7 @@ class CountFailures(LocalValue):
     """Tag of the coordinator's etcd write that counts node failures, to decide on quarantine."""
 
 
-class RecordResets(LocalValue):
+class RecordWatchdogResets(LocalValue):
     """Tag of the coordinator's etcd write that records that watchdogs have reset lost nodes."""
 
 
@@ -124,17 +124,17 @@ class ReportNode(LocalValue):
     kind: StatusKind
 
 
-class ClearStopping(LocalValue):
+class ClearStoppingFlag(LocalValue):
     """Tag of the etcd write that clears this node's *stopping* flag."""
 
 
 Purpose = (
     MembershipPurpose
-    | Assign
+    | AssignGroups
     | CountFailures
-    | RecordResets
+    | RecordWatchdogResets
     | ReportGroups
     | ReportReplica
     | ReportNode
-    | ClearStopping
+    | ClearStoppingFlag
 )

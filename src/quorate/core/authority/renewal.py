@@ -10,14 +10,14 @@ from __future__ import annotations
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.messages import Renewal
-from quorate.core.authority.step_context import ReadRequest, Request, Responded, StepContext, put_member
+from quorate.core.authority.step_context import ReadRequest, Request, ResponseOutcome, StepContext, member_put_op
 from quorate.model import keys
 from quorate.model.base import decode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import CommitResult, Delete, Put, StoreSnapshot, Unchanged
 
 
-def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
+def renew_lease_via_store(context: StepContext, *, leads: bool, proved_at: float) -> None:
     """Renew the lease through etcd if heartbeat acks are missing or this node is suspected to be down.
 
     `proved_at` is the time of the last renewal through etcd (rule 3).
@@ -32,7 +32,7 @@ def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
         return
     if suspicion is not None:
         guards = (Unchanged(keys.member(context.node), me.revision),)
-        if context.commit(purposes.ClearSuspicion(), guards, (put_member(_unsuspected(me.record)),)):
+        if context.commit(purposes.ClearSuspicion(), guards, (member_put_op(_unsuspected(me.record)),)):
             context.log_rule(3, "clear suspicion", context.node, f"suspected by node {suspicion.author}")
         return
     coordinator = context.view.coordinator
@@ -71,7 +71,7 @@ def apply_response(request: Request, result: StoreSnapshot | CommitResult, view:
                     view.update_key(key, None, result.position.revision)
 
 
-def renewal_from(node: int, incarnation: str, request: Request, outcome: Responded) -> Renewal | None:
+def renewal_from_response(node: int, incarnation: str, request: Request, outcome: ResponseOutcome) -> Renewal | None:
     """Return the lease renewal that a response to `RenewLease` or `ClearSuspicion` justifies, or None.
 
     The renewal counts from when the request was sent, because a suspicion may have been recorded before the response

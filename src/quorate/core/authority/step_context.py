@@ -17,7 +17,7 @@ from quorate.model.base import LocalValue, MutableState, encode, replace
 from quorate.model.cluster.membership import Attestation, CoordinatorRecord, JoinRequest, MemberRecord
 from quorate.model.records import CommitResult, Guard, Put, StoreSnapshot, Unchanged, Write
 
-Timed = TypeVar("Timed", MemberRecord, JoinRequest)
+RecordWithLease = TypeVar("Timed", MemberRecord, JoinRequest)
 
 
 class ReadRequest(LocalValue):
@@ -38,25 +38,25 @@ class CommitRequest(LocalValue):
 Request = ReadRequest | CommitRequest
 
 
-class Responded(LocalValue):
+class ResponseOutcome(LocalValue):
     """Outcome of an etcd request: a response arrived."""
 
     sent_at: float
     result: StoreSnapshot | CommitResult
 
 
-class NotExecuted(LocalValue):
+class NotExecutedOutcome(LocalValue):
     """Outcome of an etcd request: it was definitely not executed."""
 
 
-class Unknown(LocalValue):
+class UnknownOutcome(LocalValue):
     """Outcome of an etcd request: it may have been executed, or may still be after the timeout (rule 8)."""
 
 
-Outcome = Responded | NotExecuted | Unknown
+Outcome = ResponseOutcome | NotExecutedOutcome | UnknownOutcome
 
 
-class RuleNote(LocalValue):
+class RuleLogEntry(LocalValue):
     """A log entry that says which numbered rule of the membership protocol (design §4) was applied, and how."""
 
     rule: int
@@ -76,7 +76,7 @@ class StepContext(MutableState):
     incarnation: str
     busy: frozenset[Purpose] = frozenset()
     requests: list[Request] = []
-    notes: list[RuleNote] = []
+    notes: list[RuleLogEntry] = []
     deadlines: list[float] = []
     lease_margin_s: float | None = None
     """If set, another step is due as soon as the sentinel reports that less than this time is left of the lease."""
@@ -105,7 +105,7 @@ class StepContext(MutableState):
 
     def log_rule(self, rule: int, branch: str, node: int = 0, detail: str = "") -> None:
         """Add a log entry that says that rule number `rule` of the membership protocol (design §4) was applied."""
-        self.notes.append(RuleNote(rule, branch, node, detail))
+        self.notes.append(RuleLogEntry(rule, branch, node, detail))
 
     def suspicion_s(self, node: int) -> float:
         """Return how long the heartbeats of `node` may be missing before it is suspected to be down (rule 5)."""
@@ -128,7 +128,7 @@ class StepContext(MutableState):
 
     def heard(self, peer: Peer) -> Heard | None:
         """Return the state of `peer` according to its heartbeats; None if the sentinel reports none."""
-        return next((heard for heard in self.report.heard if heard.peer == peer), None)
+        return next((peer_state for peer_state in self.report.heard if peer_state.peer == peer), None)
 
     def sentinel_confirmed(self, order_serial: int) -> bool:
         """Return True if the sentinel has applied the daemon's order `order_serial` or a later one; False for 0."""
@@ -170,7 +170,7 @@ class StepContext(MutableState):
         is_recent = self.wall_s - own.record.at_s < self.timings.takeover_bound_s
         return own.record.stopped_at_s if coordinator.record.node == self.node and is_recent else 0.0
 
-    def own_guard(self) -> tuple[Guard, ...]:
+    def self_member_guard(self) -> tuple[Guard, ...]:
         """Return the guard that fails a transaction if this node's member record changes; empty if none is cached.
 
         A late write then cannot commit after this node was suspected or declared down (rule 14).
@@ -189,17 +189,17 @@ def lease_times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
     return LeaseTimes(record.lease_ms / 1000, record.ending_ms / 1000) if record.lease_ms else otherwise
 
 
-def with_lease_times(record: Timed, times: LeaseTimes) -> Timed:
+def with_lease_times(record: RecordWithLease, times: LeaseTimes) -> RecordWithLease:
     """Return a copy of a member record or join request with the given lease and self-fencing times."""
     return replace(record, lease_ms=round(times.lease_s * 1000), ending_ms=round(times.ending_s * 1000))
 
 
-def put_member(record: MemberRecord) -> Put:
+def member_put_op(record: MemberRecord) -> Put:
     """Return the etcd put operation that stores a node's member record."""
     return Put(keys.member(record.node), encode(record))
 
 
-def put_coordinator(node: int, epoch: int, *, machine_kept_running: bool = False) -> Put:
+def coordinator_put_op(node: int, epoch: int, *, machine_kept_running: bool = False) -> Put:
     """Return the etcd put operation that records `node` as the coordinator of `epoch`."""
     return Put(
         keys.COORDINATOR, encode(CoordinatorRecord(node=node, epoch=epoch, machine_kept_running=machine_kept_running))

@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-IDLE_TIMEOUT_S: Final = 60.0
+IDLE_SUSPENSION_TIMEOUT_S: Final = 60.0
 """How long a node without any group keeps its incarnation after its lease has expired, in seconds.
 
 With its incarnation, the node can still acknowledge the coordinator, so that the others can resume without the store
 (rule 4)."""
-SETTLING_TIMEOUT_S: Final = 2.0
+FREEZE_TIMEOUT_S: Final = 2.0
 """Seconds in which the kernel must report all resources as frozen or dead, or the incarnation ends.
 
 This may exceed the self-fencing time. Once the freeze is requested, a process runs no user code, as after SIGKILL.
@@ -43,11 +43,11 @@ class Suspension:
     def begin(limits: SuspendLimitsByGroup, since: float, now: float) -> Suspension | None:
         """Create the suspension state after lease expiry; None if the node has groups but none may be frozen."""
         groups = frozenset(group for group, timeout_s in limits.items() if timeout_s > 0.0)
-        return Suspension(since, groups, not limits, now + SETTLING_TIMEOUT_S) if groups or not limits else None
+        return Suspension(since, groups, not limits, now + FREEZE_TIMEOUT_S) if groups or not limits else None
 
     def deadline(self, limits: SuspendLimitsByGroup) -> float:
         """Return when the next frozen group reaches its time limit, or the suspension as a whole times out."""
-        first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_TIMEOUT_S)
+        first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_SUSPENSION_TIMEOUT_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
     def groups_within_limit(self, limits: SuspendLimitsByGroup, now: float) -> frozenset[str]:
@@ -56,8 +56,8 @@ class Suspension:
 
     def reduced_to(self, groups: frozenset[str], now: float) -> Suspension:
         """Return a copy in which only `groups` stay frozen, and the other groups are being killed."""
-        return replace(self, groups=groups, settle_by=self.settle_by or now + SETTLING_TIMEOUT_S)
+        return replace(self, groups=groups, settle_by=self.settle_by or now + FREEZE_TIMEOUT_S)
 
     def is_over(self, now: float) -> bool:
         """Return True if no frozen group is left, and a node that had no groups has reached its idle timeout."""
-        return not self.groups and (not self.is_idle or now >= self.since + IDLE_TIMEOUT_S)
+        return not self.groups and (not self.is_idle or now >= self.since + IDLE_SUSPENSION_TIMEOUT_S)

@@ -14,9 +14,9 @@ from quorate.core.authority.step_context import StepContext, attestation_of, pee
 
 MAX_SUSPICION_DELAY_S: Final = 10.0
 """The maximum time that a node waits for another one after a network outage, in seconds."""
-ADMISSION_READ_S: Final = 5.0
+ADMISSION_READ_TIMEOUT_S: Final = 5.0
 """The time within which a healthy node reads its own admission, in seconds."""
-SUSPENDED_SUSPICIONS: Final = 2
+SUSPENDED_TIMEOUT_FACTOR: Final = 2
 """How long a reachable node may stay suspended before it is treated as failed, in suspicion timeouts.
 
 A working coordinator would have renewed its lease with the first acknowledgement. The same applies to a node that
@@ -43,10 +43,10 @@ class SuspicionDelay:
         self._seen_up: set[Peer] | None = None
         """The peers whose heartbeats said that they are up, or that were admitted before this daemon started."""
 
-    def silent_peers(self, context: StepContext) -> frozenset[Peer]:
+    def unreachable_peers(self, context: StepContext) -> frozenset[Peer]:
         """Return the monitored peers to treat as unreachable now. Call this in every membership step."""
         report, now = context.report, context.now
-        self._follow_own_lapse(context)
+        self._track_lease_expiry(context)
         suspended = [one.peer for one in report.heard if one.suspended and not one.silent]
         coordinator = context.view.coordinator
         if coordinator is not None and coordinator.record.node == context.node and not report.acting:
@@ -55,9 +55,9 @@ class SuspicionDelay:
         stuck = frozenset(
             peer
             for peer, since in self._suspended_since.items()
-            if now < report.lease_until and now - since >= SUSPENDED_SUSPICIONS * context.suspicion_s(peer.node)
+            if now < report.lease_until and now - since >= SUSPENDED_TIMEOUT_FACTOR * context.suspicion_s(peer.node)
         )
-        self._until = {peer: until for peer, until in self._until.items() if self._is_missing(peer, context)}
+        self._until = {peer: until for peer, until in self._until.items() if self._may_still_resume(peer, context)}
         self.awaited = frozenset(peer.node for peer, until in self._until.items() if now < until)
         for until in self._until.values():
             if now < until:
@@ -77,15 +77,15 @@ class SuspicionDelay:
         self._seen_up = before | {one.peer for one in heard if one.up}
         self._revoked_since = {one.peer: self._revoked_since.get(one.peer, context.now) for one in heard if not one.up}
         for peer, since in self._revoked_since.items():
-            wait_s = SUSPENDED_SUSPICIONS * context.suspicion_s(peer.node)
-            was_up = peer in self._seen_up or context.view.hears(peer.node) is not None
-            due = since + (wait_s if was_up else max(wait_s, ADMISSION_READ_S))
+            wait_s = SUSPENDED_TIMEOUT_FACTOR * context.suspicion_s(peer.node)
+            was_up = peer in self._seen_up or context.view.reachable_peers(peer.node) is not None
+            due = since + (wait_s if was_up else max(wait_s, ADMISSION_READ_TIMEOUT_S))
             if context.now >= due:
                 yield peer
             else:
                 context.schedule(due)
 
-    def _follow_own_lapse(self, context: StepContext) -> None:
+    def _track_lease_expiry(self, context: StepContext) -> None:
         """Begin the grace period if this node has regained quorum because other nodes are reachable again.
 
         If a witness or the quorum storage has replaced a lost node's vote instead, there is no grace period.
@@ -100,7 +100,7 @@ class SuspicionDelay:
             self._lapsed_at, self._back_at, self._missed, self._paused = lapsed_at, None, {}, False
         if not self._lapsed_at or self._paused:
             return
-        newest = _newest(report.heard)
+        newest = _latest_state_per_node(report.heard)
         if self._back_at is None:
             self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent}
             join_request = context.view.joins.get(context.node)
@@ -119,7 +119,7 @@ class SuspicionDelay:
             context.log_rule(16, "wait for the other nodes", context.node)
 
     @staticmethod
-    def _is_missing(peer: Peer, context: StepContext) -> bool:
+    def _may_still_resume(peer: Peer, context: StepContext) -> bool:
         known = context.view.members.get(peer.node)
         if known is None or known.record.state != "up" or peer_of(known.record) != peer:
             return False
@@ -127,5 +127,5 @@ class SuspicionDelay:
         return attestation_of(known.record) is None and all(one.peer == peer and one.suspended for one in heard)
 
 
-def _newest(heard: tuple[Heard, ...]) -> list[Heard]:
+def _latest_state_per_node(heard: tuple[Heard, ...]) -> list[Heard]:
     return list({one.peer.node: one for one in sorted(heard, key=lambda one: one.at)}.values())

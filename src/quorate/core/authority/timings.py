@@ -10,14 +10,14 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-CLOCK_RATE_BOUND = 0.01
+MAX_CLOCK_DRIFT = 0.01
 """Maximum relative clock drift that the lease protocol tolerates (ρ in design §4)."""
-FREEZING_FRACTION = 0.25
+FREEZE_DEADLINE_FRACTION = 0.25
 """Fraction of the self-fencing time in which resource hosts may be frozen. Later, they stop resources."""
-ENDING_FRACTION = 0.75
+KILL_DEADLINE_FRACTION = 0.75
 """Fraction of the self-fencing time after which a process is killed if its resources are still active."""
 MAX_LEASE_S = 120.0
-SUSPICIONS_PER_LEASE = 5
+LEASE_TO_SUSPICION_RATIO = 5
 """With a lease longer than the profile's, the suspicion timeout is at least the lease divided by this."""
 
 
@@ -34,7 +34,7 @@ class LeaseTimes(NamedTuple):
         By then its lease has expired and its resources are stopped or frozen. The drift factor covers a fast clock on
         the declaring node and a slow one on the suspected node.
         """
-        return (self.lease_s + self.ending_s) * (1 + CLOCK_RATE_BOUND) / (1 - CLOCK_RATE_BOUND)
+        return (self.lease_s + self.ending_s) * (1 + MAX_CLOCK_DRIFT) / (1 - MAX_CLOCK_DRIFT)
 
     def longest(self, other: LeaseTimes) -> LeaseTimes:
         """Return the longer lease duration and the longer self-fencing time of `self` and `other`."""
@@ -195,11 +195,11 @@ class Timings:
         return tuple(found)
 
 
-DEFAULT = Timings(0.100, 0.300, 1.400, 0.200, 0.050, 0.270)
-FAST = Timings(0.050, 0.150, 0.550, 0.100, 0.018, 0.090)
-WIDE = Timings(0.500, 2.500, 5.000, 1.000, 0.100, 1.000, hang_limit_s=2.0)
+DEFAULT_TIMINGS = Timings(0.100, 0.300, 1.400, 0.200, 0.050, 0.270)
+FAST_TIMINGS = Timings(0.050, 0.150, 0.550, 0.100, 0.018, 0.090)
+WIDE_TIMINGS = Timings(0.500, 2.500, 5.000, 1.000, 0.100, 1.000, hang_limit_s=2.0)
 
-PROFILES = {"default": DEFAULT, "fast": FAST, "wide": WIDE}
+PROFILES = {"default": DEFAULT_TIMINGS, "fast": FAST_TIMINGS, "wide": WIDE_TIMINGS}
 
 
 def effective_timings(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
@@ -214,6 +214,6 @@ def effective_timings(profile: str, delay_ms: int = 0, threshold: int = 0, lease
     heartbeat_s, lease_s = delay_ms / 1000 or timings.heartbeat_s, lease_ms / 1000 or timings.lease_s
     missed = round(timings.suspicion_s / timings.heartbeat_s)
     if lease_s > timings.lease_s:
-        missed = max(missed, int(lease_s / SUSPICIONS_PER_LEASE / heartbeat_s + 1e-9))
+        missed = max(missed, int(lease_s / LEASE_TO_SUSPICION_RATIO / heartbeat_s + 1e-9))
     suspicion_s = round(heartbeat_s * (threshold or missed), 6)
     return replace(timings, heartbeat_s=heartbeat_s, suspicion_s=suspicion_s, lease_s=lease_s)

@@ -26,7 +26,7 @@ class CheckEvaluator:
     def needs_recheck(self) -> bool:
         """Return True if the node check should run now, because it has failed on another node since its last run."""
         passes = self._result is not None and self._result.state == "passed"
-        return passes and self._newest_failure() > self._began_at_revision
+        return passes and self._last_peer_failure_revision() > self._began_at_revision
 
     def begin_attempt(self) -> None:
         """Record the store revision that this node has seen before it runs the check."""
@@ -61,12 +61,12 @@ class CheckEvaluator:
         own, known = self._result, check_report(self._view, self._spec.name, self._node)
         if own is None or known is None or known.record.state != own.state:
             return own
-        asked, told = self._newest_failure(), known.record.tried_at_revision
+        asked, told = self._last_peer_failure_revision(), known.record.tried_at_revision
         if own.state != "passed" or not asked:
             return None
         return own if own.tried_at_revision >= asked > told or told > own.tried_at_revision == 0 else None
 
-    def _newest_failure(self) -> int:
+    def _last_peer_failure_revision(self) -> int:
         name = self._spec.name
         failed = (
             node

@@ -28,7 +28,7 @@ def check_report(view: ClusterView, check: str, node: int) -> Versioned[CheckRep
     return known if (member.record.state, member.record.incarnation) == ("up", known.record.incarnation) else None
 
 
-def failed_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Versioned[CheckReport]]:
+def failed_check_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Versioned[CheckReport]]:
     """Return the failed results on `node` of the node checks that the group requires, by check name."""
     found = ((check, check_report(view, check, node)) for check in group.needs_checks)
     return {check: known for check, known in found if known is not None and known.record.state == "failed"}
@@ -65,13 +65,13 @@ def checks_fixed_by_move(
     return [why for check, why in failed.items() if check not in lacking] if lacking <= failed.keys() else []
 
 
-def is_confirmed(view: ClusterView, gain: Reason, other: int) -> bool:
+def has_passed_since_failure(view: ClusterView, gain: Reason, other: int) -> bool:
     """Return True if the node check named in `gain` passed on `other` after `other` saw it fail elsewhere."""
     failed, passed = (check_report(view, gain.subject, node) for node in (gain.node, other))
     return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 
 
-def check_rank(view: ClusterView, group: GroupSpec, node: int) -> int:
+def check_penalty(view: ClusterView, group: GroupSpec, node: int) -> int:
     """Return a node's placement penalty: 2 per failed node check of the group, plus 1 if any is still pending.
 
     A missing result does not penalize the current owner, or the first node to report after a cold start would get all
@@ -84,7 +84,7 @@ def check_rank(view: ClusterView, group: GroupSpec, node: int) -> int:
     )
 
 
-def groups_that_need(view: ClusterView, check: str) -> tuple[str, ...]:
+def groups_requiring_check(view: ClusterView, check: str) -> tuple[str, ...]:
     """Return the sorted names of the groups that require the node check `check`."""
     specs = (known.record for known in view.stored_groups.values())
     return tuple(sorted({one.name for one in specs if check.casefold() in map(str.casefold, one.needs_checks)}))

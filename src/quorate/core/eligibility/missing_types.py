@@ -18,7 +18,7 @@ def types_to_check(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[
     return tuple(spec.type for spec in members if spec.type in missing) if missing else ()
 
 
-def missing_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
+def missing_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
     """Return a reason that names the first of the resource `types` that the node cannot use, or None."""
     unusable = type_report(view, node).unusable
     return next(
@@ -27,7 +27,7 @@ def missing_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason |
     )
 
 
-def awaited_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
+def unreported_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
     """Return a reason if the node has not yet reported on one of the registered custom `types`; else None.
 
     This lasts only a moment after the node has joined or come back, so the node can still have data of the type.
@@ -45,12 +45,12 @@ def type_report(view: ClusterView, node: int) -> TypesStatus:
     return known.record if known is not None else TypesStatus()
 
 
-def has_type_somewhere(view: ClusterView, name: str) -> bool:
+def is_type_on_any_node(view: ClusterView, name: str) -> bool:
     """Return True if a node that is up has reported a version of this type, so that it can use the type."""
     return any(name in view.types[node].record.versions for node in view.types.keys() & view.authority.up())
 
 
-def different_versions(view: ClusterView) -> dict[str, str]:
+def type_version_skew(view: ClusterView) -> dict[str, str]:
     """Return the resource types whose versions differ between live nodes, each with a list of versions as text."""
     found: dict[str, dict[str, list[str]]] = {}
     for node in sorted(view.types.keys() & view.authority.up() & view.nodes.keys()):

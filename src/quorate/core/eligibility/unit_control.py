@@ -15,7 +15,7 @@ def units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
     return tuple(unit for spec in members if (unit := unit_of(spec.type)))
 
 
-def missing_unit(view: ClusterView, node: int, units: Iterable[str]) -> Reason | None:
+def missing_unit_reason(view: ClusterView, node: int, units: Iterable[str]) -> Reason | None:
     """Return a reason that names the first of the systemd `units` that is missing or unusable on `node`, or None."""
     known = view.units.get(node)
     unit = next((one for one in units if known is not None and known.record.units.get(one) == "missing"), None)
@@ -26,14 +26,14 @@ def missing_unit(view: ClusterView, node: int, units: Iterable[str]) -> Reason |
     return Reason(code="unit_missing", node=node, subject=unit)
 
 
-def why_stop_is_needed(view: ClusterView, spec: ResourceSpec) -> str:
+def clean_stop_reason(view: ClusterView, spec: ResourceSpec) -> str:
     """Return why a resource's systemd unit needs a proper stop, not just a kill; empty if a kill is enough."""
     unit = unit_of(spec.type)
     reports = view.units.values() if unit else ()
     return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")
 
 
-def uncontrolled_unit(view: ClusterView, assignment: Assignment, units: Iterable[str]) -> Reason | None:
+def uncontrolled_unit_reason(view: ClusterView, assignment: Assignment, units: Iterable[str]) -> Reason | None:
     """Return a reason if one of the systemd `units` may still run outside the cluster on a live node; else None.
 
     On the owner, a unit may already run: its resource host handles it according to `already_running_action`. The unit

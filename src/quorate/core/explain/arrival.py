@@ -27,7 +27,7 @@ _UNINFORMATIVE: Final = frozenset({"by_number", "named_by_request", "owner_retur
 """Reasons that add nothing to the cause."""
 
 
-class Arrival(LocalValue):
+class PlacementCause(LocalValue):
     """Why a group is on its current node."""
 
     clause: str
@@ -38,7 +38,7 @@ class Arrival(LocalValue):
     """The other reasons in the group's assignment record, which `clause` does not cover."""
 
 
-def arrival_of(view: ClusterView, current: Assignment, when: Callable[[float], str]) -> Arrival:
+def placement_cause_of(view: ClusterView, current: Assignment, when: Callable[[float], str]) -> PlacementCause:
     """Return why the group was assigned to its current node. `when` formats a wall-clock time."""
     reasons = tuple(reason for reason in dict.fromkeys(current.reasons) if reason.code not in _UNINFORMATIVE)
     plain = f"because {cause_sentence(current.cause)}" if current.cause else ""
@@ -47,22 +47,22 @@ def arrival_of(view: ClusterView, current: Assignment, when: Callable[[float], s
     if current.cause == "copy_begun":
         plain = f"where it was started as an instance{when(current.at_s)}"
     if not reasons:
-        return Arrival(plain, "", ())
+        return PlacementCause(plain, "", ())
     first = reasons[0]
     if first.code in {"resource_failed_for_good", "cannot_come_online_here"} and current.cause == "resource_failed":
         node = current.owner if current.phase == "stop" else current.former
         verb = "failed" if first.code == "resource_failed_for_good" else "could not start"
         at = when(_failed_at_s(view, current, node, first.subject))
         clause = f"because resource {first.subject} {verb} on {node_name(view, node)}{at}"
-        return Arrival(clause, first.detail, reasons[1:])
-    if event := _event(view, current, first, when):
-        return Arrival(f"because {event}", "", reasons[1:])
+        return PlacementCause(clause, first.detail, reasons[1:])
+    if event := _describe_trigger(view, current, first, when):
+        return PlacementCause(f"because {event}", "", reasons[1:])
     if current.cause == "created" and first.node == current.owner and current.phase == "run":
-        return Arrival(f"because {format_past_reason(view, first)} when the group was created", "", reasons[1:])
-    return Arrival(plain, "", reasons)
+        return PlacementCause(f"because {format_past_reason(view, first)} when the group was created", "", reasons[1:])
+    return PlacementCause(plain, "", reasons)
 
 
-def _event(view: ClusterView, current: Assignment, first: Reason, when: Callable[[float], str]) -> str:
+def _describe_trigger(view: ClusterView, current: Assignment, first: Reason, when: Callable[[float], str]) -> str:
     name = node_name(view, first.node)
     match current.cause, first.code:
         case "node_lost", "owner_lost":
@@ -88,7 +88,7 @@ def down_since_s(member: MemberRecord) -> float:
     return member.at_s if member.proof == "released" else member.stopped_at_s or member.at_s
 
 
-def departure_text(member: MemberRecord, when: Callable[[float], str]) -> str:
+def describe_down_cause(member: MemberRecord, when: Callable[[float], str]) -> str:
     """Return why a node is down, such as "it failed at 22:07"."""
     return f"it {_LOSSES.get(member.proof, 'failed')}{when(down_since_s(member))}"
 

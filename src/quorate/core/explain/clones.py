@@ -6,7 +6,7 @@ from quorate.core.failover.clones import decide_instances
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
-from quorate.core.view.clones import instance_health, instance_obstacle, working_nodes
+from quorate.core.view.clones import healthy_instance_nodes, instance_health, instance_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
@@ -37,7 +37,7 @@ class CloneSummary(LocalValue):
     nodes: tuple[NodeInstance, ...]
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         """The number of nodes with a working instance, as text such as "2 of 3 nodes"."""
         count = len(self.working)
         return pluralize(count, "node") if count >= self.wanted else f"{count} of {pluralize(self.wanted, 'node')}"
@@ -45,7 +45,7 @@ class CloneSummary(LocalValue):
 
 def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) -> CloneSummary:
     """Return the state of the instances of a cloned group."""
-    state, intent, working = PlacementState(view, wall_s), view.intent(group.id), working_nodes(view, group.id)
+    state, intent, working = PlacementState(view, wall_s), view.intent(group.id), healthy_instance_nodes(view, group.id)
     waits = decide_instances(state, group, DecisionTime(wall_s)).waits
     asked = requirements_of(state, group, runs=False, room=False)
     is_short = len(view.instances.get(group.id, ())) < group.copies
@@ -56,7 +56,7 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
         possible += is_meant
         if instance in view.groups and view.owner_is_up(view.assignments[instance].record):
             is_missing = _is_broken(view, instance) and len(working) < group.copies
-            why = _trouble(view, group, instance, [one for one in waits if one.node == node])
+            why = _describe_instance_problem(view, group, instance, [one for one in waits if one.node == node])
             if is_missing and not why:
                 why = f"the instance on {node_name(view, node)} has failed"
             nodes.append(NodeInstance(node, instance, why, is_missing))
@@ -78,7 +78,7 @@ def _is_broken(view: ClusterView, instance: str) -> bool:
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 
 
-def withdrawal_text(view: ClusterView, name: str, why: Reason) -> str:
+def describe_withdrawal(view: ClusterView, name: str, why: Reason) -> str:
     """Describe why an instance of a cloned group keeps its resource `name` offline."""
     return f"resource {name} is withdrawn: {format_reason(view, why)}"
 
@@ -92,7 +92,7 @@ def _error_of(report: ResourceStatus) -> str:
     return report.detail or report.last_failure
 
 
-def _trouble(view: ClusterView, group: GroupSpec, instance: str, waits: list[Reason]) -> str:
+def _describe_instance_problem(view: ClusterView, group: GroupSpec, instance: str, waits: list[Reason]) -> str:
     now = view.assignments[instance].record
     status, members = view.group_status(now), view.resources_of[instance]
     if stopped := [
@@ -101,7 +101,7 @@ def _trouble(view: ClusterView, group: GroupSpec, instance: str, waits: list[Rea
         return f"resource {stopped[0]} is stopped on request"
     for resource, report in status.resources.items() if status is not None else ():
         if resource in members and report.withdrawn is not None and report.awaits_node_check:
-            return withdrawal_text(view, members[resource].name, report.withdrawn)
+            return describe_withdrawal(view, members[resource].name, report.withdrawn)
         if resource in members and (detail := _error_of(report)):
             return f"resource {members[resource].name} on {node_name(view, now.owner)}: {detail.removesuffix('.')}"
     lacking = instance_obstacle(view, group, now.owner)

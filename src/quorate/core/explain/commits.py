@@ -12,7 +12,7 @@ from quorate.core.placement.replicas import (
     replica_nodes,
 )
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_name, node_title
+from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import join_names, pluralize
@@ -32,7 +32,7 @@ def eligible_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     return durability_policy_of(view, spec).eligible(followers)
 
 
-def remaining_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+def standbys_after_pending_changes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the nodes that count toward `required_standbys` now, and still will after pending user requests."""
     return eligible_standbys(view, spec) & healthy_replicas(view, spec)
 
@@ -42,7 +42,9 @@ def missing_standbys_after_move(view: ClusterView, spec: ResourceSpec, target: i
     if not is_primary_running(view, spec):
         return 0
     owner = view.assignments[spec.group].record.owner
-    following = durability_policy_of(view, spec).eligible({owner, *remaining_standbys(view, spec)} - {target})
+    following = durability_policy_of(view, spec).eligible(
+        {owner, *standbys_after_pending_changes(view, spec)} - {target}
+    )
     return max(spec.required_standbys - len(following), 0)
 
 
@@ -60,7 +62,7 @@ def blocked_commits(view: ClusterView, spec: ResourceSpec) -> BlockedCommits | N
     counting, up = eligible_standbys(view, spec), view.authority.up()
     owner = view.assignments[spec.group].record.owner
     absent = sorted(durability_policy_of(view, spec).eligible(replica_nodes(view, spec)) - counting - {owner})
-    steps = [f"start {node_title(view, node)}" for node in absent if node not in up]
+    steps = [f"start {node_label(view, node)}" for node in absent if node not in up]
     if coming := [node_name(view, node) for node in absent if node in up]:
         group = shlex.quote(view.groups[spec.group].record.name)
         steps.append(f"wait for {join_names(coming, 'or')} to catch up: quorate replica list {group}")

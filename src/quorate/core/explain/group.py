@@ -11,30 +11,30 @@ import shlex
 from collections.abc import Mapping
 
 from quorate.core.eligibility.checks import check_obstacle
-from quorate.core.eligibility.missing_types import different_versions
-from quorate.core.explain.arrival import Arrival, arrival_of
-from quorate.core.explain.clones import describe_instances, withdrawal_text
+from quorate.core.eligibility.missing_types import type_version_skew
+from quorate.core.explain.arrival import PlacementCause, placement_cause_of
+from quorate.core.explain.clones import describe_instances, describe_withdrawal
 from quorate.core.explain.commits import blocked_commits
-from quorate.core.explain.health_check import check_state_text, step_to_correct_check
-from quorate.core.explain.pending_decision import next_decisions_of
+from quorate.core.explain.health_check import describe_check_state, failing_check_remedy
+from quorate.core.explain.pending_decision import pending_decisions_of
 from quorate.core.explain.remedies import (
     step_to_end_maintenance,
-    steps_to_accept_group,
     steps_to_bring_node_up,
-    steps_to_get_coordinator,
-    steps_to_move_away,
+    steps_to_enable_move,
+    steps_to_make_nodes_eligible,
+    steps_to_restore_coordinator,
 )
-from quorate.core.explain.replica_remedies import steps_to_initial_data, steps_without_replicas
+from quorate.core.explain.replica_remedies import initial_data_remedies, missing_replica_remedies
 from quorate.core.explain.replicas import failing_replicas
-from quorate.core.explain.resource import missing_providers, planned_restart
+from quorate.core.explain.resource import describe_next_restart, describe_offline_dependencies
 from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
-from quorate.core.failover.initial_data import CREATING, creates_initial_data, initial_data_wait
-from quorate.core.failover.limit import failover_limit, next_failover_s, reason_to_leave, recent_failovers
-from quorate.core.failover.lost_owner import wait_after_forming
+from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, initial_data_wait_reason, is_creating_initial_data
+from quorate.core.failover.limit import failover_limit, next_failover_at_s, recent_failovers, requested_failover_reason
+from quorate.core.failover.lost_owner import cold_start_wait
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
-from quorate.core.fencing.required_proof import missing_proof
-from quorate.core.group_run.probation import on_probation
+from quorate.core.fencing.required_proof import fencing_shortfall
+from quorate.core.group_run.probation import is_on_probation
 from quorate.core.placement.choose import placement_violation, rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.timings.suspend_limits import suspend_obstacle
@@ -73,7 +73,7 @@ class NodeRank(LocalValue):
     """The rule that decides the rank, or excludes the node; None if no rule excludes it."""
 
 
-class Explanation(LocalValue):
+class GroupStateExplanation(LocalValue):
     """A human-readable explanation of why a group is on its node, and why it runs or does not run."""
 
     group: str
@@ -111,7 +111,7 @@ class Explanation(LocalValue):
         return self.resource_steps.get(why, self.what_would_help)
 
 
-def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime) -> Explanation:
+def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime) -> GroupStateExplanation:
     """Explain the state of the group with the id `group_id` at `decision_time`. The group must exist."""
     group = view.groups[group_id].record
     if group.is_cloned:
@@ -124,11 +124,11 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     obstacles, remedies = _obstacles(placement_state, group, assignment, resource_steps, parts)
     if wants_online(view.intent(group.id)):  # last, because a standby is rarely the reason why a group is down
         _explain_replicas(view, group, assignment, obstacles, remedies, of_owner=False)
-    next_decisions = next_decisions_of(placement_state, group, decision_time)
+    next_decisions = pending_decisions_of(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
     maintenance_end = step_to_end_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
-    arrival = arrival_of(view, assignment, decision_time.when) if assignment else Arrival("", "", ())
-    nodes = () if is_clone_instance(group.id) else _nodes(placement_state, group, assignment)
+    arrival = placement_cause_of(view, assignment, decision_time.when) if assignment else PlacementCause("", "", ())
+    nodes = () if is_clone_instance(group.id) else _node_ranks(placement_state, group, assignment)
     best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
     if assignment is not None and not obstacles and next_decisions.waits:
         remedies = _steps_to_leave(placement_state, group, assignment)
@@ -140,7 +140,7 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     ):
         remedies = [*steps_to_bring_node_up(view, owner, decision_time.wall_s)]
     findings = (*(part for why in obstacles for part in parts.get(why, (why,))), *next_decisions.waits)
-    return Explanation(
+    return GroupStateExplanation(
         group=group.name,
         owner=owner,
         owner_name=node_name(view, assignment.owner) if assignment else "",
@@ -169,7 +169,7 @@ def _embedded_failures(view: ClusterView, group: str, owner: int) -> tuple[str, 
     )
 
 
-def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: DecisionTime) -> Explanation:
+def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: DecisionTime) -> GroupStateExplanation:
     found, state = describe_instances(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
     lacking = [one for one in found.nodes if one.is_missing or not found.working]
     causes, steps = (
@@ -183,16 +183,16 @@ def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: De
         if one.copy:
             steps += explain_group(view, one.copy, decision_time).what_would_help
         else:
-            steps += steps_to_accept_group(state, group, [Reason(code="copy_absent", node=one.node)])
+            steps += steps_to_make_nodes_eligible(state, group, [Reason(code="copy_absent", node=one.node)])
     if view.intent(group.id).stopped_on:
         steps.append(f"start the instances that are stopped: quorate group start {shlex.quote(group.name)}")
-    next_decisions = next_decisions_of(state, group, decision_time)
-    return Explanation(
+    next_decisions = pending_decisions_of(state, group, decision_time)
+    return GroupStateExplanation(
         group=group.name,
         owner=0,
         owner_name="",
         running=bool(found.working),
-        arrival=found.place,
+        arrival=found.location,
         equally_good=(),
         why_here=(),
         why_not_running=_unique(*causes),
@@ -210,7 +210,7 @@ def _unique(*steps: str) -> tuple[str, ...]:
 
 
 def _why_here(
-    view: ClusterView, group: GroupSpec, assignment: Assignment, arrival: Arrival, nodes: tuple[NodeRank, ...]
+    view: ClusterView, group: GroupSpec, assignment: Assignment, arrival: PlacementCause, nodes: tuple[NodeRank, ...]
 ) -> tuple[str, ...]:
     known = {one.reason for one in nodes if not one.owner} | {Reason(code="node_down", node=assignment.former)}
     earlier = "; ".join(format_past_reason(view, reason) for reason in arrival.reasons if reason not in known)
@@ -227,7 +227,7 @@ def _why_here(
 def _steps_to_leave(placement_state: PlacementState, group: GroupSpec, assignment: Assignment) -> list[str]:
     intent = placement_state.view.node_intent(assignment.owner)
     must_leave = intent.drain or intent.stopping or intent.eviction is not None
-    return steps_to_move_away(placement_state, group, assignment.owner) if must_leave else []
+    return steps_to_enable_move(placement_state, group, assignment.owner) if must_leave else []
 
 
 def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
@@ -263,13 +263,13 @@ def _obstacles(
     _explain_replicas(view, group, assignment, sentences, remedies, of_owner=True)
     if view.authority.coordinator is None:
         sentences.append("the cluster has no coordinator, so it cannot start or move groups")
-        remedies.append(steps_to_get_coordinator(view, placement_state.wall_s))
+        remedies.append(steps_to_restore_coordinator(view, placement_state.wall_s))
     if assignment is None:
         _explain_placement(placement_state, group, sentences, remedies)
         return sentences, remedies
     if assignment.phase == "choose":
         sentences.append("nothing of the group runs until enough of its replicas have reported what they have")
-        return sentences, steps_without_replicas(view, group, assignment)
+        return sentences, missing_replica_remedies(view, group, assignment)
     member = view.authority.members.get(assignment.owner)
     owner = node_name(view, assignment.owner)
     if member is None or member.record.state != "up":
@@ -307,8 +307,8 @@ def _explain_down_owner(
     view, name = placement_state.view, group.name
     owner = node_name(view, assignment.owner)
     sentences.append(f"its node {owner} is down")
-    waits = missing_proof(view, group.id)
-    delay = wait_after_forming(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
+    waits = fencing_shortfall(view, group.id)
+    delay = cold_start_wait(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
     if waits is None and delay is not None and delay.next_check_s is not None:
         left = time_span(delay.next_check_s - placement_state.wall_s)
         sentences.append(f"it waits up to {left}")
@@ -317,7 +317,7 @@ def _explain_down_owner(
     elif waits is None:
         _explain_placement(placement_state, group, sentences, remedies)
     else:
-        sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has stopped there"
+        sentences[-1] += f", and the group requires the proof {waits.required_proof_level!r} that it has stopped there"
         sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         is_ending = assignment.owner in view.ending_nodes
@@ -336,16 +336,16 @@ def _explain_resources(
     view, name = placement_state.view, group.name
     owner = node_name(view, assignment.owner)
     intent = view.intent(group.id)
-    if (waits_for_data := initial_data_wait(view, assignment)) is not None:
+    if (waits_for_data := initial_data_wait_reason(view, assignment)) is not None:
         sentences.append(format_reason(view, waits_for_data))
-        remedies += steps_to_initial_data(view, group, waits_for_data)
+        remedies += initial_data_remedies(view, group, waits_for_data)
     status = view.group_status(assignment)
     movable = rank_nodes(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
     for resource in view.resources_of[group.id].values():
         state = status.resources.get(resource.id) if status is not None else None
         if state is not None and state.awaits_check:
-            sentences.append(f"the health check of resource {resource.name} {check_state_text(resource, state)}")
-            otherwise = step_to_correct_check(view, resource, state)
+            sentences.append(f"the health check of resource {resource.name} {describe_check_state(resource, state)}")
+            otherwise = failing_check_remedy(view, resource, state)
             remedies.append(f"wait until resource {resource.name} has started; {otherwise}")
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
             continue
@@ -392,7 +392,7 @@ def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, ow
     if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner", "label_missing"}:
         return []
     placement = rank_nodes(placement_state, group, "place")
-    return steps_to_accept_group(placement_state, group, placement.against if placement.best is None else [why])
+    return steps_to_make_nodes_eligible(placement_state, group, placement.against if placement.best is None else [why])
 
 
 def _explain_hold(
@@ -456,9 +456,9 @@ def _explain_resource(
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
     if state is not None and (why := state.withdrawn) is not None:
         repair = f"repair what the check reports: quorate node check list {shlex.quote(why.subject)}"
-        return (withdrawal_text(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
-    if (state is None or state.state == "offline") and creates_initial_data(view, resource):
-        return (f"resource {resource.name} is new, and {CREATING}",), ("wait: it then starts by itself",)
+        return (describe_withdrawal(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
+    if (state is None or state.state == "offline") and is_creating_initial_data(view, resource):
+        return (f"resource {resource.name} is new, and {CREATING_DATA_MESSAGE}",), ("wait: it then starts by itself",)
     statements, it = [_resource_text(view, resource.name, resource.id, group.id, state)], resource.name
     if state is None:
         return tuple(statements), ()
@@ -474,14 +474,14 @@ def _explain_resource(
     elif state.state == "cannot_here":
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
         steps = (f"fix the node or the settings of resource {resource.name}, then run: {start}{elsewhere}",)
-    elif state.exhausted and on_probation(view, resource):
+    elif state.exhausted and is_on_probation(view, resource):
         statements.append(f"{it} is on probation: it has never worked with these settings, so they may be wrong")
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
         steps = (
             f"fix the error on the node or in the settings of resource {resource.name}, then run: {start}{elsewhere}",
         )
     elif state.restart_at_s:
-        statements.append(f"{it} waits for {planned_restart(resource, state, wall_s)}")
+        statements.append(f"{it} waits for {describe_next_restart(resource, state, wall_s)}")
         steps = (f"wait for the restart, or start resource {resource.name} now: {start}",)
     elif state.exhausted or state.state == "failed":
         steps = (f"fix the error of resource {resource.name}, then run: {start}",)
@@ -500,7 +500,7 @@ def _resource_text(view: ClusterView, name: str, resource: str, group: str, stat
         text += f" after {pluralize(state.completed_restarts, 'restart')}"
     if detail := state.detail or (state.last_failure if state.restarts else ""):
         text += f": {detail.removesuffix('.')}"
-    missing = missing_providers(
+    missing = describe_offline_dependencies(
         view, view.resources_of[group][resource], view.group_status(view.assignments[group].record)
     )
     if missing:
@@ -517,14 +517,14 @@ def _explain_failover_limit(
     resource_steps: dict[str, tuple[str, ...]],
 ) -> list[str]:
     view = placement_state.view
-    if reason_to_leave(status, view.intent(group.id)) is None or is_clone_instance(group.id):
+    if requested_failover_reason(status, view.intent(group.id)) is None or is_clone_instance(group.id):
         return []
     sentences: list[str] = []
     limit = failover_limit(view, group)
     recent = recent_failovers(view, group, assignment, DecisionTime(placement_state.wall_s))
     owner = assignment.owner
     placement = rank_nodes(placement_state, group, "failover", owner=owner, without=frozenset({owner}))
-    left_s = next_failover_s(view, group, assignment, DecisionTime(placement_state.wall_s)) - placement_state.wall_s
+    left_s = next_failover_at_s(view, group, assignment, DecisionTime(placement_state.wall_s)) - placement_state.wall_s
     if not limit:
         sentences.append("it does not move: its failover limit is 0")
     elif left_s > 0 and placement.best is not None:
@@ -539,7 +539,7 @@ def _explain_failover_limit(
         sentences.append("no other node can take the group")
         against = [reason for reason in placement.against if reason.node != owner]
         sentences += [format_reason(view, reason) for reason in against]
-        remedies += steps_to_accept_group(placement_state, group, against)
+        remedies += steps_to_make_nodes_eligible(placement_state, group, against)
     return sentences
 
 
@@ -552,15 +552,17 @@ def _explain_placement(
         return
     sentences.append("no node can take it")
     sentences += [format_reason(view, reason) for reason in placement.against]
-    remedies += steps_to_accept_group(placement_state, group, placement.against)
+    remedies += steps_to_make_nodes_eligible(placement_state, group, placement.against)
 
 
-def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assignment | None) -> tuple[NodeRank, ...]:
+def _node_ranks(
+    placement_state: PlacementState, group: GroupSpec, assignment: Assignment | None
+) -> tuple[NodeRank, ...]:
     view, placement = placement_state.view, rank_nodes(placement_state, group, "place")
     ranks = {candidate.node: (rank, candidate.reason) for rank, candidate in enumerate(placement.candidates, 1)}
     owner = assignment.owner if assignment else 0
     types = {spec.type for spec in view.resources_of.get(group.id, {}).values()}
-    differing = [name for name in different_versions(view) if name in types]
+    differing = [name for name in type_version_skew(view) if name in types]
     failures = {
         one.node: one
         for one in (assignment.no_failback_to if assignment else ())

@@ -19,7 +19,7 @@ def check_result(spec: ResourceSpec, status: ResourceStatus) -> CheckResult | No
     return result if result is not None and result.check_id == check_id_of(spec) else None
 
 
-def check_state_text(spec: ResourceSpec, status: ResourceStatus) -> str:
+def describe_check_state(spec: ResourceSpec, status: ResourceStatus) -> str:
     """Return the state of the health check as a phrase that can follow its name; empty if there is no check."""
     result = check_result(spec, status)
     if not spec.health_check:
@@ -33,7 +33,7 @@ def check_state_text(spec: ResourceSpec, status: ResourceStatus) -> str:
     return f"fails: {result.problem}" if result.has_passed else f"has not passed since the start: {result.problem}"
 
 
-def step_to_correct_check(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> str:
+def failing_check_remedy(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> str:
     """Return advice for the administrator on how to fix a health check that has never passed."""
     name = view.resource_name(view.resources[stored_id(spec.id)].record)  # all instances have the same settings
     command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, status)
@@ -54,7 +54,7 @@ def check_warnings(view: ClusterView, spec: ResourceSpec, status: ResourceStatus
             resource=view.resource_name(spec),
             check=spec.health_check,
             problem=result.problem,
-            steps=step_to_correct_check(view, spec, status),
+            steps=failing_check_remedy(view, spec, status),
         )
     ]
 

@@ -11,7 +11,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.workload import ResourceSpec
 
 
-class Impact(LocalValue):
+class OfflineImpact(LocalValue):
     """The effect on dependent resources if one resource goes offline.
 
     `goes_offline` has the ids of the resources that stop, in stop order. `unaffected` maps each dependent that stays
@@ -22,7 +22,7 @@ class Impact(LocalValue):
     unaffected: dict[str, tuple[str, ...]]
 
 
-def impact_of(members: Mapping[str, ResourceSpec], online: frozenset[str], resource: str) -> Impact:
+def offline_impact_of(members: Mapping[str, ResourceSpec], online: frozenset[str], resource: str) -> OfflineImpact:
     """Return which `online` resources must stop if `resource` goes offline, dependents first."""
     left = set(online) - {resource}
     rounds: list[list[str]] = []
@@ -35,4 +35,4 @@ def impact_of(members: Mapping[str, ResourceSpec], online: frozenset[str], resou
         for own in sorted(left, key=lambda own: members[own].name.casefold())
         if any(away & set(part) for part in members[own].depends_on)
     }
-    return Impact(tuple(own for one in reversed(rounds) for own in one), unaffected)
+    return OfflineImpact(tuple(own for one in reversed(rounds) for own in one), unaffected)

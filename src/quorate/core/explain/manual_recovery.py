@@ -9,10 +9,10 @@ import math
 import shlex
 from typing import Final
 
-from quorate.core.explain.remedies import step_to_end_maintenance, steps_to_accept_group
-from quorate.core.explain.replica_remedies import steps_to_initial_data, steps_without_replicas
-from quorate.core.failover.initial_data import initial_data_wait
-from quorate.core.failover.limit import failover_backoff_s, reason_to_leave
+from quorate.core.explain.remedies import step_to_end_maintenance, steps_to_make_nodes_eligible
+from quorate.core.explain.replica_remedies import initial_data_remedies, missing_replica_remedies
+from quorate.core.failover.initial_data import initial_data_wait_reason
+from quorate.core.failover.limit import failover_backoff_s, requested_failover_reason
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
@@ -21,9 +21,9 @@ from quorate.core.view.reasons import node_name
 from quorate.model.messages.message import with_kind
 from quorate.model.resources.workload import Assignment, GroupSpec
 
-NO_REPORT_S: Final = 20.0
+OWNER_REPORT_TIMEOUT_S: Final = 20.0
 """Seconds after which a node that has not reported on a newly assigned group is considered unresponsive."""
-BLOCKED_BY_ADMINISTRATOR: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
+ADMIN_BLOCK_CODES: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 
 def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
@@ -34,25 +34,29 @@ def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) ->
     if step := step_to_end_maintenance(view, group, current.owner, wall_s):
         return [step]
     if current.phase == "choose":
-        return steps_without_replicas(view, group, current)
+        return missing_replica_remedies(view, group, current)
     if current.phase == "hold" and any(reason.code in HOLD_SETTING_CODES for reason in current.reasons):
         return [f"start it: quorate group start {name}"]
-    if view.owner_is_up(current) and view.group_status(current) is None and wall_s - current.at_s >= NO_REPORT_S:
+    if (
+        view.owner_is_up(current)
+        and view.group_status(current) is None
+        and wall_s - current.at_s >= OWNER_REPORT_TIMEOUT_S
+    ):
         owner = with_kind(node_name(view, current.owner))
         return [f"{owner} does not react; see quorate status there, or reboot {owner}: systemctl reboot"]
     if (
         current.phase == "hold"
         or not view.owner_is_up(current)
-        or reason_to_leave(view.group_status(current), view.intent(group.id))
+        or requested_failover_reason(view.group_status(current), view.intent(group.id))
     ):
         placement = rank_nodes(view, group, "failover", without=frozenset({current.owner}))
-        closed = [why for why in placement.against if why.code in BLOCKED_BY_ADMINISTRATOR]
+        closed = [why for why in placement.against if why.code in ADMIN_BLOCK_CODES]
         if placement.best is None and closed:
-            return steps_to_accept_group(PlacementState(view, wall_s), group, closed[:1])
+            return steps_to_make_nodes_eligible(PlacementState(view, wall_s), group, closed[:1])
     if current.phase != "run" or not view.owner_is_up(current):
         return []
-    if (why := initial_data_wait(view, current)) is not None:
-        return steps_to_initial_data(view, group, why)
+    if (why := initial_data_wait_reason(view, current)) is not None:
+        return initial_data_remedies(view, group, why)
     if view.node_intent(current.owner).paused:
         return [f"resume its node: quorate node resume {shlex.quote(node_name(view, current.owner))}"]
     if not _stays_after_failure(view, group, current):

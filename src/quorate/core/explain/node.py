@@ -8,12 +8,12 @@ explanation names the rule that excludes this node or prefers another node.
 from __future__ import annotations
 
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.explain.arrival import arrival_of, departure_text
-from quorate.core.explain.pending_decision import next_decisions_of
-from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_move_away
-from quorate.core.membership.admission_rules import overrides_quarantine
+from quorate.core.explain.arrival import describe_down_cause, placement_cause_of
+from quorate.core.explain.pending_decision import pending_decisions_of
+from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_enable_move
+from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.quarantine import quarantine_of
-from quorate.core.membership.versions import incompatibility
+from quorate.core.membership.versions import incompatibility_reason
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import is_clone_instance
@@ -34,7 +34,7 @@ class HostedGroup(LocalValue):
     next: tuple[str, ...]
 
 
-class OtherGroup(LocalValue):
+class NonHostedGroup(LocalValue):
     """A group that the explained node does not own: the node's rank as a candidate (0 if excluded), and why."""
 
     group: str
@@ -51,7 +51,7 @@ class NodeExplanation(LocalValue):
     why_so: tuple[str, ...]
     what_would_help: tuple[str, ...]
     hosts: tuple[HostedGroup, ...]
-    elsewhere: tuple[OtherGroup, ...]
+    elsewhere: tuple[NonHostedGroup, ...]
     leaving: tuple[str, ...]
     """Groups that still have to leave the node, each with what delays it; empty if no group has to leave."""
 
@@ -60,7 +60,7 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
     """Explain the state of the node with the number `node`. The node must exist."""
     placement_state = PlacementState(view, decision_time.wall_s)
     hosts: list[HostedGroup] = []
-    elsewhere: list[OtherGroup] = []
+    elsewhere: list[NonHostedGroup] = []
     leaving: list[str] = []
     steps: list[str] = []
     node_intent = view.node_intent(node)
@@ -72,12 +72,12 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
             if node not in placement_state.barred and not is_told:  # the state of a barred node is the only reason
                 elsewhere.append(_rank_as_owner(placement_state, spec, node))
             continue
-        hosted = _hosted(placement_state, spec, known.record, decision_time)
+        hosted = _explain_hosted_group(placement_state, spec, known.record, decision_time)
         hosts.append(replace(hosted, next=()) if must_be_emptied else hosted)
         if must_be_emptied:
             leaving.append(f"{spec.name} {_leaving_delay(placement_state, spec, known.record, decision_time)}")
-            steps += [] if is_clone_instance(spec.id) else steps_to_move_away(placement_state, spec, node)
-    why, remedies = _state(view, node, decision_time)
+            steps += [] if is_clone_instance(spec.id) else steps_to_enable_move(placement_state, spec, node)
+    why, remedies = _explain_node_state(view, node, decision_time)
     sentence, *why = why
     return NodeExplanation(
         node_name(view, node),
@@ -90,22 +90,26 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
     )
 
 
-def _hosted(
+def _explain_hosted_group(
     placement_state: PlacementState, spec: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> HostedGroup:
-    view, next_decisions = placement_state.view, next_decisions_of(placement_state, spec, decision_time)
-    why = () if current.phase == "stop" else (arrival_of(view, current, decision_time.when).clause.partition(" ")[2],)
+    view, next_decisions = placement_state.view, pending_decisions_of(placement_state, spec, decision_time)
+    why = (
+        ()
+        if current.phase == "stop"
+        else (placement_cause_of(view, current, decision_time.when).clause.partition(" ")[2],)
+    )
     stop_sentence = (f"it is moving to {node_name(view, current.to)}",) if current.phase == "stop" else ()
     return HostedGroup(spec.name, why, (*stop_sentence, *next_decisions.decision_sentences, *next_decisions.waits))
 
 
-def _rank_as_owner(placement_state: PlacementState, spec: GroupSpec, node: int) -> OtherGroup:
+def _rank_as_owner(placement_state: PlacementState, spec: GroupSpec, node: int) -> NonHostedGroup:
     found = rank_nodes(placement_state, spec, "place")
     for rank, candidate in enumerate(found.candidates, 1):
         if candidate.node == node:
-            return OtherGroup(spec.name, rank, format_reason(placement_state.view, candidate.reason))
+            return NonHostedGroup(spec.name, rank, format_reason(placement_state.view, candidate.reason))
     against = next((reason for reason in found.against if reason.node == node), None)
-    return OtherGroup(spec.name, 0, format_reason(placement_state.view, against) if against is not None else "")
+    return NonHostedGroup(spec.name, 0, format_reason(placement_state.view, against) if against is not None else "")
 
 
 def _leaving_delay(
@@ -122,14 +126,14 @@ def _leaving_delay(
         ]
         still = f", but {join_names(sorted(up))} {'has' if len(up) == 1 else 'have'} not stopped yet" if up else ""
         return f"is moving to {node_name(view, current.to)}{still}"
-    next_decisions = next_decisions_of(placement_state, spec, decision_time)
+    next_decisions = pending_decisions_of(placement_state, spec, decision_time)
     own = placement_state.barred.get(current.owner)
     if waits := [wait for wait in next_decisions.waits if own is None or wait != format_reason(view, own)]:
         return "cannot leave yet: " + "; ".join(waits)
     return "; ".join(("leaves next", *next_decisions.decision_sentences[:1]))
 
 
-def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[list[str], list[str]]:
+def _explain_node_state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[list[str], list[str]]:
     name, node_intent, member = node_name(view, node), view.node_intent(node), view.authority.members.get(node)
     sentences: list[str] = []
     remedies = (
@@ -140,7 +144,7 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
     sentences.append(f"{name} {_state_text(view, node, decision_time)}")
     if member is not None and member.record.state != "up":
         if node in view.authority.joins:
-            sentences.append(f"before that, {departure_text(member.record, decision_time.when)}")
+            sentences.append(f"before that, {describe_down_cause(member.record, decision_time.when)}")
         sentences += [proof_sentence(member.record.proof)] if member.record.proof not in {"", "released"} else []
         attestation = member.record.attestation or attestation_of(member.record)
         if attestation is not None:
@@ -155,14 +159,14 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
         else:
             sentences.append(f"{author} does not hear it, and suspects that it has failed")
     join = view.authority.joins.get(node)
-    if join is not None and (why := incompatibility(view, node, join.record.software)):
+    if join is not None and (why := incompatibility_reason(view, node, join.record.software)):
         sentences.append(f"the node asks for admission, but the cluster cannot admit it: {why}")
     if (
         node not in view.authority.up()
         and (node_quarantine := quarantine_of(view, node, decision_time.wall_s)) is not None
     ):
         sentences.append(f"it is in quarantine, because it failed {times(node_quarantine.failures)} within an hour")
-        if overrides_quarantine(view, node, decision_time.wall_s):
+        if is_quarantine_overridden(view, node, decision_time.wall_s):
             sentences.append(
                 "the quorum or a group needs the node, so the cluster admits it in spite of the quarantine"
             )
@@ -184,7 +188,7 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
 def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> str:
     intent, member = view.node_intent(node), view.authority.members.get(node)
     if node in view.authority.joins.keys() - view.authority.up().keys():
-        is_kept_out = quarantine_of(view, node, decision_time.wall_s) is not None and not overrides_quarantine(
+        is_kept_out = quarantine_of(view, node, decision_time.wall_s) is not None and not is_quarantine_overridden(
             view, node, decision_time.wall_s
         )
         return (
@@ -193,7 +197,7 @@ def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> st
     if member is None:
         return "has never been up"
     if member.record.state != "up":
-        return f"is down, because {departure_text(member.record, decision_time.when)}"
+        return f"is down, because {describe_down_cause(member.record, decision_time.when)}"
     has_groups = any(known.record.owner == node for group, known in view.assignments.items() if group in view.groups)
     at = decision_time.when(intent.requested_at_s)
     for holds, text in (

@@ -1,13 +1,13 @@
 """Describe what the coordinator would decide about a group now, and what delays a decision or a start.
 
-This module calls the functions that make the decisions, `failover.decide` and `StartOrder`, so a description cannot
+This module calls the functions that make the decisions, `failover.decide_group` and `StartOrder`, so a description cannot
 differ from what the coordinator does. Without a coordinator, it says what a coordinator would decide.
 """
 
 from __future__ import annotations
 
-from quorate.core.explain.arrival import arrival_of
-from quorate.core.failover.decide import decide
+from quorate.core.explain.arrival import placement_cause_of
+from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
@@ -21,7 +21,7 @@ from quorate.model.resources.workload import GroupSpec, wants_online
 from quorate.model.text.formatting import time_span
 
 
-class NextDecisions(LocalValue):
+class PendingDecisions(LocalValue):
     """The coordinator's upcoming decisions about one group, and what delays them, as human-readable sentences."""
 
     decision_sentences: tuple[str, ...] = ()
@@ -30,22 +30,24 @@ class NextDecisions(LocalValue):
     """The reasons why the group does not run on the right node or is not in its desired state."""
 
 
-def next_decisions_of(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> NextDecisions:
+def pending_decisions_of(
+    placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
+) -> PendingDecisions:
     """Describe the decisions that the coordinator would make about `group` at `decision_time`, and any delays."""
-    result = decide(placement_state, placement_state.view.groups[stored_id(group.id)].record, decision_time)
+    result = decide_group(placement_state, placement_state.view.groups[stored_id(group.id)].record, decision_time)
     if node := instance_node(group.id):
         own = tuple(one for one in result.decisions if one.assignment.group == group.id)
         result = DecisionResult(own, tuple(why for why in result.waits if why.node == node))
     # The explanation of a group names the failover limit among the reasons why the group does not run.
     waits = [format_reason(placement_state.view, reason) for reason in result.waits if reason.code != "failover_limit"]
-    start = start_wait(placement_state.view, group, decision_time.wall_s)
-    return NextDecisions(
+    start = describe_start_delay(placement_state.view, group, decision_time.wall_s)
+    return PendingDecisions(
         tuple(describe_decision(placement_state.view, group, decision, decision_time) for decision in result.decisions),
         tuple(dict.fromkeys([*waits, *([start] if start else [])])),
     )
 
 
-def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
+def describe_start_delay(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
     """Describe why the group's start is waiting for other groups; empty if it is not waiting."""
     known = view.assignments.get(group.id)
     if known is None or known.record.phase != "run" or not wants_online(view.intent(group.id)):
@@ -68,7 +70,7 @@ def describe_decision(view: ClusterView, group: GroupSpec, decision: Decision, d
         return f"the instance on {node_name(view, made.owner)} will {what}"
     name = "the group" if made.group == group.id else f"group {view.groups[made.group].record.name}"
     owner = node_name(view, made.owner)
-    why = "" if made.cause == "created" else f", {arrival_of(view, made, decision_time.when).clause}"
+    why = "" if made.cause == "created" else f", {placement_cause_of(view, made, decision_time.when).clause}"
     match made.phase:
         case "stop":
             return f"{name} will move from {owner} to {node_name(view, made.to)}{why}"

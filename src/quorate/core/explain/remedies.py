@@ -11,16 +11,16 @@ import shlex
 from collections.abc import Iterable
 
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.membership.admission_rules import overrides_quarantine
+from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.quarantine import quarantine_of
-from quorate.core.membership.versions import incompatibility, version_to_install
+from quorate.core.membership.versions import incompatibility_reason, version_to_install
 from quorate.core.network.blocked_heartbeats import are_path_reports_staggered, is_blocked_from_joining
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.filters import Requirements, missing_capacity, requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_summary, voter_name
-from quorate.core.quorum.votes import LIGHT_VOTERS, MAX_VOTERS
+from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, MAX_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -34,9 +34,9 @@ from quorate.model.text.formatting import join_names
 def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
     """Return True if the cluster would not admit the node, because its version is incompatible or it is quarantined."""
     join_request = view.authority.joins.get(node)
-    if join_request is not None and incompatibility(view, node, join_request.record.software):
+    if join_request is not None and incompatibility_reason(view, node, join_request.record.software):
         return True
-    return quarantine_of(view, node, wall_s) is not None and not overrides_quarantine(view, node, wall_s)
+    return quarantine_of(view, node, wall_s) is not None and not is_quarantine_overridden(view, node, wall_s)
 
 
 def runs_without_admission(view: ClusterView, node: int) -> bool:
@@ -56,7 +56,7 @@ def runs_without_admission(view: ClusterView, node: int) -> bool:
     return node in view.authority.joins or any(
         node in heard and view.paths[other].revision > left_at
         for other in view.authority.up()
-        if (heard := view.authority.hears(other)) is not None
+        if (heard := view.authority.reachable_peers(other)) is not None
     )
 
 
@@ -67,8 +67,8 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
         return (f"a resource does not stop there; reboot {with_kind(name)}: systemctl reboot",)
     if not runs_without_admission(view, node):
         steps.append(f"start {with_kind(name)} on its machine: systemctl start quorate")
-    if join_request is not None and incompatibility(view, node, join_request.record.software):
-        steps.append(step_to_install(view, name))
+    if join_request is not None and incompatibility_reason(view, node, join_request.record.software):
+        steps.append(version_mismatch_remedy(view, name))
     elif is_admission_refused(view, node, wall_s):
         steps.append(f"end the quarantine: quorate node resume --from-quarantine {name}")
     elif join_request is not None and is_blocked_from_joining(view, node):
@@ -87,13 +87,15 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
     return tuple(steps)
 
 
-def step_to_install(view: ClusterView, name: str) -> str:
+def version_mismatch_remedy(view: ClusterView, name: str) -> str:
     """Return advice on which Quorate version to install on the node `name`, so that the cluster can admit it."""
     text = f"install the same version of Quorate on {with_kind(name)} as on the other nodes"
     return f"{text}: {version}" if (version := version_to_install(view)) else text
 
 
-def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, against: Iterable[Reason]) -> list[str]:
+def steps_to_make_nodes_eligible(
+    placement_state: PlacementState, group: GroupSpec, against: Iterable[Reason]
+) -> list[str]:
     """Return, for each node that a reason in `against` excludes, how an operator can make it eligible for the group.
 
     A node is omitted if no action helps, because its obstacle is transient or depends on other groups.
@@ -104,11 +106,11 @@ def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, aga
     return [", then ".join(steps) for steps in found if steps]
 
 
-def steps_to_move_away(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
+def steps_to_enable_move(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
     """Return what an operator must do so that the group can move off `owner`; empty if it already can."""
     placement = rank_nodes(placement_state, group, "move", without=frozenset({owner}))
     against = (reason for reason in placement.against if reason.node != owner)
-    return steps_to_accept_group(placement_state, group, against) if placement.best is None else []
+    return steps_to_make_nodes_eligible(placement_state, group, against) if placement.best is None else []
 
 
 def _steps_on_node(
@@ -189,7 +191,7 @@ def steps_to_restore_majority(view: ClusterView) -> str:
     return "; ".join(steps)
 
 
-def steps_to_get_coordinator(view: ClusterView, wall_s: float) -> str:
+def steps_to_restore_coordinator(view: ClusterView, wall_s: float) -> str:
     """Return advice for a cluster without a coordinator: start missing voters, or wait for the election.
 
     Nodes that are waiting for admission take part in the election, so they count as running.
@@ -217,7 +219,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         return "let the nodes vote, too: quorate quorum set node_and_disk_majority"
     if spec.model in MEMBER_MODELS and not spec.votes:
         return "wait until the quorum resource votes; if it does not, find the reason: quorate quorum show"
-    maximum = LIGHT_VOTERS if spec.model == "light_witness" else MAX_VOTERS
+    maximum = LIGHT_WITNESS_VOTERS if spec.model == "light_witness" else MAX_VOTERS
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]
     able = [n for n in able if n != spec.lower_priority_node and view.node_intent(n).eviction is None]
     if able and len(voters) < maximum:
@@ -228,7 +230,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         if off := _nodes_to_start(view, able, wall_s):
             return f"start {_names(view, off)} to get another vote"
         return f"solve the reported problem of {_names(view, able)}"
-    if spec.model == "light_witness" and len(voters) == LIGHT_VOTERS:
+    if spec.model == "light_witness" and len(voters) == LIGHT_WITNESS_VOTERS:
         return "check that both nodes reach the light witness: quorate quorum show"
     return "add a node or a witness host: a cluster with three voters survives the loss of one"
 

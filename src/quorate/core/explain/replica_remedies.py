@@ -11,17 +11,17 @@ from quorate.core.failover.replica_reports import (
     replica_reports,
     replica_statuses,
 )
-from quorate.core.fencing.required_proof import missing_proofs_for_loss
+from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.replication.choice import missing_reports, without_never_primary
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_name, node_title
+from quorate.core.view.reasons import node_label, node_name
 from quorate.model.resources.database_jobs import DATABASE_TYPE
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
-def steps_to_initial_data(view: ClusterView, group: GroupSpec, why: Reason) -> list[str]:
+def initial_data_remedies(view: ClusterView, group: GroupSpec, why: Reason) -> list[str]:
     """Return advice for the operator on a new replicated resource that cannot be initialized because of `why`."""
     if why.code == "data_exist":
         return [f"let the group begin there: quorate group move {group.name!r} --to {node_name(view, why.node)}"]
@@ -34,7 +34,7 @@ def steps_to_initial_data(view: ClusterView, group: GroupSpec, why: Reason) -> l
     return [f"find the node with the newest data, and begin there: {owners} NODE", afterwards]
 
 
-def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
+def missing_replica_remedies(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
     """Return advice for a group that waits for missing replicas: how to restore them, or continue without them."""
     found = replica_reports(view, assignment)
     if found is None or not found.missing:
@@ -45,7 +45,7 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     if off := sorted((awaited & view.nodes.keys()) - up.keys()):
         steps.append(f"start the nodes for which the group waits: {_names(view, off)}")
     for node in sorted(awaited):
-        name = node_title(view, node)
+        name = node_label(view, node)
         if node in lost:
             steps.append(f"if the data still exist on {name}, mount their disk or put their directory back")
         elif node in up:
@@ -84,9 +84,9 @@ def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaRep
     if not missing_reports(found.record, {**coming, **found.positions}):
         return []
     steps = [
-        f"if {node_title(view, needed.node)} is certainly off, confirm it: "
+        f"if {node_label(view, needed.node)} is certainly off, confirm it: "
         f"quorate node confirm-off {node_name(view, needed.node)}"
-        for needed in missing_proofs_for_loss(view, group.id)
+        for needed in unfenced_primaries(view, group.id)
     ]
     go_on = f"quorate group start {group.name!r} --accept-loss"
     return [*steps, f"or continue without the missing replicas, and lose the changes that only they have: {go_on}"]

@@ -17,7 +17,7 @@ from quorate.core.placement.replicas import (
     replica_obstacle,
 )
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_name, node_title
+from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import (
     AGENT_TYPES,
@@ -81,7 +81,7 @@ def describe_replicas(view: ClusterView, group: str) -> ReplicationDescription |
 
     return ReplicationDescription(
         resource=spec.name,
-        acknowledged=_acknowledged(view, spec, current, record.record.durability[-1].setting),
+        acknowledged=_describe_durability(view, spec, current, record.record.durability[-1].setting),
         commits_wait=blocked_commits(view, spec) is not None,
         backups=next(
             filter(None, (statuses[node].details.backups for node in (current.owner, *nodes) if node in statuses)), None
@@ -119,7 +119,7 @@ def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
     )
 
 
-def pending_changes(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[str, ...]]:
+def changes_pending_restart(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[str, ...]]:
     """Return, by node, the configuration changes that only take effect when its replica restarts."""
     statuses = sorted(replica_statuses(view, spec.id).items())
     return {
@@ -169,12 +169,12 @@ def _role(
     return "complete" if all(node in one.setting.members for one in record.durability) else "catching_up"
 
 
-def _acknowledged(view: ClusterView, spec: ResourceSpec, current: Assignment, setting: CommitQuorum) -> str:
+def _describe_durability(view: ClusterView, spec: ResourceSpec, current: Assignment, setting: CommitQuorum) -> str:
     if current.phase == "choose":
         return "the cluster is choosing a primary, so no change is accepted"
     if spec.type.startswith(AGENT_TYPES):
         return "an OCF agent replicates the changes, so they are only as safe as this agent makes them"
-    owner = node_title(view, current.owner)
+    owner = node_label(view, current.owner)
     if blocked_commits(view, spec) is not None or len(setting.members) < setting.copies:
         return "no change is acknowledged until enough replicas follow the primary"
     if not setting.copies:

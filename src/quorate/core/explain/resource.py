@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 import shlex
 
-from quorate.core.eligibility.missing_types import different_versions
-from quorate.core.explain.clones import withdrawal_text
-from quorate.core.explain.health_check import check_state_text, check_warnings, step_to_correct_check
-from quorate.core.explain.pending_decision import start_wait
-from quorate.core.failover.limit import next_failover_s
-from quorate.core.group_run.probation import proven_anywhere
+from quorate.core.eligibility.missing_types import type_version_skew
+from quorate.core.explain.clones import describe_withdrawal
+from quorate.core.explain.health_check import check_warnings, describe_check_state, failing_check_remedy
+from quorate.core.explain.pending_decision import describe_start_delay
+from quorate.core.failover.limit import next_failover_at_s
+from quorate.core.group_run.probation import known_good_digests
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.group_run.restart_policy import retry_backoff_s
 from quorate.core.view.clones import is_clone_instance
@@ -44,7 +44,7 @@ class ResourceExplanation(LocalValue):
     what_would_help: tuple[str, ...]
 
 
-def missing_providers(view: ClusterView, resource: ResourceSpec, status: GroupStatus | None) -> str:
+def describe_offline_dependencies(view: ClusterView, resource: ResourceSpec, status: GroupStatus | None) -> str:
     """Return the names of the resources that a resource depends on and that are not online, as text."""
     members = view.resources_of.get(resource.group, {})
 
@@ -65,14 +65,14 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
     group = view.groups[resource.group].record.name if resource.group in view.groups else resource.group
     wanted = should_be_online(resource, view.intent(resource.group))
     remedies: list[str] = []
-    why = _why(view, resource, group, current, state, remedies, wanted=wanted)
+    why = _explain_state(view, resource, group, current, state, remedies, wanted=wanted)
     maintenance = resources_in_maintenance(view, resource.group, decision_time.wall_s).get(resource.id)
     if maintenance is not None:
         why.append(_in_maintenance(maintenance, decision_time))
         remedies.append(
             f"when the work is done: quorate resource maintenance {shlex.quote(view.resource_name(resource))} --off"
         )
-    if versions := different_versions(view).get(resource.type):
+    if versions := type_version_skew(view).get(resource.type):
         why.append(f"the nodes have different versions of its type {resource.type}: {versions}")
         remedies.append(f"install the same version of the resource type {resource.type} on every node")
     return ResourceExplanation(
@@ -80,9 +80,9 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
         group,
         state.detail if state is not None else "",
         tuple(why),
-        tuple(_waits(view, resource, current, status, decision_time, remedies, wanted=wanted)),
-        tuple(_if_it_fails(view, resource, state, decision_time)),
-        tuple(_failures(view, resource, state.detail if state is not None else "")),
+        tuple(_describe_waits(view, resource, current, status, decision_time, remedies, wanted=wanted)),
+        tuple(_describe_restart_policy(view, resource, state, decision_time)),
+        tuple(_describe_failures(view, resource, state.detail if state is not None else "")),
         tuple(dict.fromkeys(remedies)),
     )
 
@@ -93,7 +93,7 @@ def _last_report(view: ClusterView, current: Assignment) -> GroupStatus | None:
     return known.record if known is not None and is_valid else None
 
 
-def _why(
+def _explain_state(
     view: ClusterView,
     resource: ResourceSpec,
     group: str,
@@ -116,10 +116,10 @@ def _why(
         sentences.append(f"{node_name(view, current.owner)} has not reported its state yet")
     elif state.state in {"cannot_here", "cannot_anywhere"}:
         sentences.append("it cannot run on " + ("this node" if state.state == "cannot_here" else "any node"))
-    if state is not None and (words := check_state_text(resource, state)):
+    if state is not None and (words := describe_check_state(resource, state)):
         sentences.append(f"the health check {resource.health_check} {words}")
         remedies += (
-            [step_to_correct_check(view, resource, state)]
+            [failing_check_remedy(view, resource, state)]
             if state.awaits_check or check_warnings(view, resource, state)
             else []
         )
@@ -154,7 +154,7 @@ def _in_maintenance(maintenance: ResourceMaintenance, decision_time: DecisionTim
     )
 
 
-def _waits(
+def _describe_waits(
     view: ClusterView,
     resource: ResourceSpec,
     current: Assignment | None,
@@ -179,18 +179,18 @@ def _waits(
         )
         return ["its group is on hold"]
     if state is not None and state.withdrawn is not None:
-        sentences.append(withdrawal_text(view, resource.name, state.withdrawn))
-    missing = missing_providers(view, resource, status)
+        sentences.append(describe_withdrawal(view, resource.name, state.withdrawn))
+    missing = describe_offline_dependencies(view, resource, status)
     if missing:
         sentences.append(f"it depends on {missing}, which is not online")
     if view.node_intent(current.owner).paused:
         sentences.append(f"{owner} is paused, so no resource starts there")
         remedies.append(f"quorate node resume {owner}")
-    start = start_wait(view, view.groups[resource.group].record, decision_time.wall_s)
+    start = describe_start_delay(view, view.groups[resource.group].record, decision_time.wall_s)
     if start:
         sentences.append(f"its group cannot start: {start}")
     if state is not None and state.restart_at_s:
-        sentences.append(f"it waits for {planned_restart(resource, state, decision_time.wall_s)}")
+        sentences.append(f"it waits for {describe_next_restart(resource, state, decision_time.wall_s)}")
     if state is not None and state.retry_at_s:
         sentences.append(f"the next try is in {time_span(state.retry_at_s - decision_time.wall_s)}")
     if state is not None and state.exhausted:
@@ -198,13 +198,13 @@ def _waits(
     return sentences
 
 
-def planned_restart(resource: ResourceSpec, state: ResourceStatus, wall_s: float) -> str:
+def describe_next_restart(resource: ResourceSpec, state: ResourceStatus, wall_s: float) -> str:
     """Return which restart of a failed resource is next, and when it is due."""
     left_s = max(state.restart_at_s - wall_s, 0)
     return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {time_span(left_s)}"
 
 
-def _if_it_fails(
+def _describe_restart_policy(
     view: ClusterView, resource: ResourceSpec, state: ResourceStatus | None, decision_time: DecisionTime
 ) -> list[str]:
     sentences: list[str] = []
@@ -222,7 +222,7 @@ def _if_it_fails(
         sentences.append("it is not critical, so the group keeps running without it")
     elif is_clone_instance(resource.id):
         sentences.append("after that, this instance has failed, and groups that need it move to another node")
-    elif resource.restart_action == 2 and resource.id not in proven_anywhere(view, resource.group):
+    elif resource.restart_action == 2 and resource.id not in known_good_digests(view, resource.group):
         sentences.append("it is on probation: it has never worked, so it moves no group that serves without it")
     elif resource.restart_action == 2:
         sentences.append(_next_failover(view, resource.group, decision_time))
@@ -238,7 +238,7 @@ def _if_it_fails(
 
 def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
     spec, current = view.groups.get(group), view.assignments.get(group)
-    left_s = next_failover_s(view, spec.record, current.record, time) - time.wall_s if spec and current else 0.0
+    left_s = next_failover_at_s(view, spec.record, current.record, time) - time.wall_s if spec and current else 0.0
     if left_s == math.inf:
         return "the group stays, because it has reached its failover limit"
     if left_s > 0:
@@ -246,7 +246,7 @@ def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
     return "after that, the group moves to another node, if one can take it"
 
 
-def _failures(view: ClusterView, resource: ResourceSpec, shown_error: str) -> list[str]:
+def _describe_failures(view: ClusterView, resource: ResourceSpec, shown_error: str) -> list[str]:
     sentences: list[str] = []
     current = view.assignments.get(resource.group)
     stay = " during its last stay" if current is not None and len(current.record.failovers) >= len(view.nodes) else ""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from quorate.core.failover.decide import decide
+from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -20,7 +20,7 @@ from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import GroupIntent
 
 
-class Batch(LocalValue):
+class DecisionBatch(LocalValue):
     """The decisions of a batch, what each group waits for, and the groups left for the next batch."""
 
     decisions: tuple[Decision, ...]
@@ -34,7 +34,7 @@ def decide_batch(
     decision_time: DecisionTime,
     *,
     take: Callable[[Decision, PlacementState], bool],
-) -> Batch:
+) -> DecisionBatch:
     """Make placement decisions for the groups in `due`: the cluster's core group first, then by priority.
 
     `take` is called with each decision before it is applied. If it returns False, the batch is full, and the remaining
@@ -48,12 +48,12 @@ def decide_batch(
         if full:
             postponed.add(group)
             continue
-        result = results[group] = decide(placement_state, view.groups[group].record, decision_time)
+        result = results[group] = decide_group(placement_state, view.groups[group].record, decision_time)
         for decision in result.decisions:
             other = decision.assignment.group
             if other in made:
                 continue  # this batch already has a decision about the group
-            decision = _with_operation(view, decision)
+            decision = _with_operation_id(view, decision)
             made[other] = decision
             full = not take(decision, placement_state)
             if decision.removes:
@@ -62,10 +62,10 @@ def decide_batch(
                 placement_state.apply_assignment(view.groups[stored_id(other)].record, decision.assignment)
         if result.room_on_node:
             placement_state.reserve_capacity(view.groups[group].record, result.room_on_node)
-    return Batch(tuple(made.values()), results, frozenset(postponed))
+    return DecisionBatch(tuple(made.values()), results, frozenset(postponed))
 
 
-def _with_operation(view: ClusterView, decision: Decision) -> Decision:
+def _with_operation_id(view: ClusterView, decision: Decision) -> Decision:
     made, known = decision.assignment, view.assignments.get(decision.assignment.group)
     previous = known.record if known is not None else None
     if previous is not None and previous.phase in {"stop", "choose"} and previous.operation:
@@ -82,7 +82,7 @@ def _with_operation(view: ClusterView, decision: Decision) -> Decision:
     return replace(decision, assignment=replace(made, operation=operation))
 
 
-def intent_after(view: ClusterView, decision: Decision) -> GroupIntent | None:
+def intent_after_decision(view: ClusterView, decision: Decision) -> GroupIntent | None:
     """Return the group's desired state without the move request that `decision` completes; None if unchanged."""
     intent = view.intents.get(decision.assignment.group)
     if decision.finishes_move is None or intent is None or intent.record.move is None:

@@ -10,7 +10,7 @@ each start the last allowed instance (design §4 rule 14).
 
 from __future__ import annotations
 
-from quorate.core.eligibility.checks import checks_fixed_by_move, is_confirmed
+from quorate.core.eligibility.checks import checks_fixed_by_move, has_passed_since_failure
 from quorate.core.failover.decision import (
     Decision,
     DecisionResult,
@@ -22,11 +22,11 @@ from quorate.core.failover.decision import (
 from quorate.core.failover.limit import failover_backoff_s, failover_limit
 from quorate.core.failover.lost_owner import autostart_obstacle
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import Candidate, choose_node, rank_nodes
-from quorate.core.placement.filters import OTHER_GROUP_CODES, requirements_of, violated_constraint
+from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, requirements_of, violated_constraint
 from quorate.core.placement.state import EVACUATION_CODES, PlacementState
-from quorate.core.view.clones import groups_that_need, instance_health, instance_obstacle, working_nodes
+from quorate.core.view.clones import dependent_group_names, healthy_instance_nodes, instance_health, instance_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
@@ -50,7 +50,7 @@ def decide_instances(placement_state: PlacementState, group: GroupSpec, time: De
 def may_be_active(view: ClusterView, current: Assignment) -> bool:
     """Return True unless the clone instance assigned by `current` is confirmed stopped or its node fenced."""
     if not view.owner_is_up(current):
-        return missing_proof(view, current.group) is not None
+        return fencing_shortfall(view, current.group) is not None
     status = view.group_status(current)
     return current.phase != "hold" or status is None or not status.stopped
 
@@ -89,7 +89,9 @@ class _ClonePlanner:
         """Decide which instances of the cloned group to stop, and on which nodes to start new ones."""
         view, wall_s = self._view, self._time.wall_s
         is_wanted = wants_online(self._intent)
-        pause = (maintenance_reason(view, self._group.id, 0, wall_s) or self._cold_start()) if is_wanted else None
+        pause = (
+            (maintenance_reason(view, self._group.id, 0, wall_s) or self._cold_start_blocker()) if is_wanted else None
+        )
         spare = self._spare_nodes() if is_wanted and pause is None else []
         running = []
         for current in self._assignments:
@@ -107,7 +109,7 @@ class _ClonePlanner:
         if self._free > 0:
             self._start(spare)
         elif not is_stopping and not any(not one.removes for one in self._made.values()):
-            self._stop_surplus(running, spare)
+            self._stop_surplus_or_relocate(running, spare)
         if pause is not None:
             self._waits.append(pause)
             self._checks_s += filter(None, [maintenance_end_s(view, self._group.id, 0, wall_s)])
@@ -118,7 +120,7 @@ class _ClonePlanner:
         if (decision := _stop(self._view, current, why, self._time, failed=failed)) is not None:
             self._made[current.owner] = decision
 
-    def _cold_start(self) -> Reason | None:
+    def _cold_start_blocker(self) -> Reason | None:
         view, formed, intent = self._view, self._view.formed, self._view.intents[self._group.id]
         if formed is None or intent.revision > formed.revision or any(map(view.owner_is_up, self._assignments)):
             return None
@@ -133,7 +135,9 @@ class _ClonePlanner:
             return []
         found = rank_nodes(self._state, self._group, "place", without=frozenset(taken))
         if self._free > len(found.candidates):
-            self._waits += (why for why in found.against if why.code in OTHER_GROUP_CODES and why.node not in taken)
+            self._waits += (
+                why for why in found.against if why.code in INTER_GROUP_REASON_CODES and why.node not in taken
+            )
         return list(found.candidates)
 
     def _start(self, spare: list[Candidate]) -> None:
@@ -171,7 +175,7 @@ class _ClonePlanner:
         why = self._reason_to_stop(current)
         if why is None:
             return False
-        if (obstacle := obstacle_to_stop(self._view, current, why)) is None:
+        if (obstacle := instance_stop_blocker(self._view, current, why)) is None:
             self._end(current, why)
         else:
             self._waits += (why, obstacle)
@@ -196,10 +200,12 @@ class _ClonePlanner:
         if lacking is None or lacking.code == "copy_starts":
             return None
         # If no other instance has its dependencies, this one keeps running: a degraded service is better than none.
-        is_served = any(instance_obstacle(view, group, other) is None for other in working_nodes(view, group.id))
+        is_served = any(
+            instance_obstacle(view, group, other) is None for other in healthy_instance_nodes(view, group.id)
+        )
         return lacking if is_served else None
 
-    def _stop_surplus(self, running: list[Assignment], spare: list[Candidate]) -> None:
+    def _stop_surplus_or_relocate(self, running: list[Assignment], spare: list[Candidate]) -> None:
         view = self._view
         if self._free < 0:
             order = sorted(running, key=self._keep_priority)
@@ -211,39 +217,43 @@ class _ClonePlanner:
             if instance_health(view, current.group) == "failed" and tried < failover_limit(view, self._group):
                 status = view.group_status(current)
                 # A configuration that has never worked anywhere is not tried on one node after the other.
-                if (status is not None and status.gives_up is not None) or working_nodes(view, self._group.id):
+                if (status is not None and status.gives_up is not None) or healthy_instance_nodes(view, self._group.id):
                     self._end(
                         current, Reason(code="copy_failed", node=current.owner, subject=self._group.name), failed=True
                     )
                     return
-            if (why := self._failed_check(current, spare[0].node)) is not None:
+            if (why := self._check_fixed_by_move(current, spare[0].node)) is not None:
                 self._end(current, why)
                 return
 
     def _keep_priority(self, current: Assignment) -> tuple[bool, bool, bool, int]:
         health = instance_health(self._view, current.group)
-        is_needed = health in {"works", "starts"} and bool(groups_that_need(self._view, current.group))
+        is_needed = health in {"works", "starts"} and bool(dependent_group_names(self._view, current.group))
         return is_needed, health == "works", current.owner in self._group.preferred_owners, -current.owner
 
-    def _failed_check(self, current: Assignment, other: int) -> Reason | None:
+    def _check_fixed_by_move(self, current: Assignment, other: int) -> Reason | None:
         view, group = self._view, self._group
         found = checks_fixed_by_move(view, group, current.owner, other)
-        if not found or group.locked_from_moving or not all(is_confirmed(view, gain, other) for gain in found):
+        if (
+            not found
+            or group.locked_from_moving
+            or not all(has_passed_since_failure(view, gain, other) for gain in found)
+        ):
             return None
         why = found[0]
-        if (obstacle := obstacle_to_stop(view, current, why)) is not None:
+        if (obstacle := instance_stop_blocker(view, current, why)) is not None:
             self._waits += (why, obstacle)
             return None
         return why
 
 
-def obstacle_to_stop(view: ClusterView, current: Assignment, why: Reason) -> Reason | None:
+def instance_stop_blocker(view: ClusterView, current: Assignment, why: Reason) -> Reason | None:
     """Return the reason that blocks stopping a clone instance for the reason `why`; None if it can stop."""
     if instance_health(view, current.group) in {"failed", "absent"}:
         return None
-    if needing := groups_that_need(view, current.group):
+    if needing := dependent_group_names(view, current.group):
         return Reason(code="copy_needed", node=current.owner, subject=", ".join(needing))
-    is_last = why.code != "copy_stopped" and working_nodes(view, stored_id(current.group)) == [current.owner]
+    is_last = why.code != "copy_stopped" and healthy_instance_nodes(view, stored_id(current.group)) == [current.owner]
     return Reason(code="last_copy", node=current.owner) if is_last and why.code not in _FINAL else None
 
 
@@ -251,7 +261,7 @@ _FINAL = frozenset({"node_stopping", "node_evicted_soon"})
 """Reasons for which even the last working instance stops, because its node is going away."""
 
 
-def follow_instances(
+def move_to_required_instances(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group if a clone instance that it needs has failed or is stopping on its node.

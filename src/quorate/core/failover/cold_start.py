@@ -15,7 +15,7 @@ from quorate.model.cluster.membership import FormingRecord
 CLEAN_STOP_PROOFS = frozenset({"released", "ended"})
 
 
-def forming_record(view: ClusterView, node: int, wall_s: float) -> FormingRecord | None:
+def build_formation_record(view: ClusterView, node: int, wall_s: float) -> FormingRecord | None:
     """Build the record that says when this coordinator formed the cluster and which nodes may come back.
 
     Return None if this coordinator did not form the cluster, or if the record exists already.

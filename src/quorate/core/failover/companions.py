@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.eligibility.checks import check_rank
+from quorate.core.eligibility.checks import check_penalty
 from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
-from quorate.core.failover.limit import next_try_s
+from quorate.core.failover.limit import failed_node_retry_at_s
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
@@ -21,13 +21,19 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
 
-RECHECK_S: Final = 30.0
-Leave = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
+RECHECK_INTERVAL_S: Final = 30.0
+MoveDecider = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
 """Callback that decides whether a group moves off its owner. The second argument is the excluded nodes."""
 
 
-def move_with_companions(
-    state: PlacementState, group: GroupSpec, current: Assignment, time: DecisionTime, leave: Leave, *, is_down: bool
+def move_with_colocated_groups(
+    state: PlacementState,
+    group: GroupSpec,
+    current: Assignment,
+    time: DecisionTime,
+    leave: MoveDecider,
+    *,
+    is_down: bool,
 ) -> DecisionResult | None:
     """Call `leave` to decide on moving a group, and add moves for the groups that must be colocated with it.
 
@@ -47,7 +53,7 @@ def move_with_companions(
     result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), excluded)
     if result is None or not result.decisions:  # a companion's change alone does not re-evaluate this group
         waiting = result or DecisionResult()
-        due_s = min(waiting.next_check_s or math.inf, time.wall_s + RECHECK_S)
+        due_s = min(waiting.next_check_s or math.inf, time.wall_s + RECHECK_INTERVAL_S)
         return replace(waiting, next_check_s=due_s) if excluded else result
     to, decisions = result.decisions[0].assignment.to, list(result.decisions)
     for other in bound:
@@ -85,5 +91,5 @@ def _can_follow(state: PlacementState, group: GroupSpec) -> bool:
 def _is_as_good(state: PlacementState, group: GroupSpec, node: int, time: DecisionTime) -> bool:
     view, current = state.view, state.view.assignments[group.id].record
     has_failed = Reason(code="failed_there", node=node, detail=incarnation_of(view, node)) in current.no_failback_to
-    pauses = has_failed and time.wall_s < next_try_s(view, group, current, time)
-    return not pauses and check_rank(view, group, node) <= check_rank(view, group, current.owner)
+    pauses = has_failed and time.wall_s < failed_node_retry_at_s(view, group, current, time)
+    return not pauses and check_penalty(view, group, node) <= check_penalty(view, group, current.owner)

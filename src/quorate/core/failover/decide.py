@@ -17,8 +17,8 @@ from functools import partial
 from quorate.core.eligibility.checks import check_obstacle
 from quorate.core.failover import failback as returning
 from quorate.core.failover.adopted_data import move_to_adopted_data
-from quorate.core.failover.clones import decide_instances, follow_instances
-from quorate.core.failover.companions import move_with_companions
+from quorate.core.failover.clones import decide_instances, move_to_required_instances
+from quorate.core.failover.companions import move_with_colocated_groups
 from quorate.core.failover.decision import (
     NO_CHANGE,
     DecisionResult,
@@ -27,35 +27,35 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
-from quorate.core.failover.failed_check import failed_check_on, leave_failing_node
+from quorate.core.failover.failed_check import blocking_failed_check, move_off_failing_node
 from quorate.core.failover.initial_data import move_to_initial_data
 from quorate.core.failover.limit import (
     MAX_BACKOFF_STEPS,
     failover_limit,
-    next_failover_s,
-    reason_to_leave,
+    next_failover_at_s,
     recent_failovers,
+    requested_failover_reason,
 )
-from quorate.core.failover.lost_owner import decide_after_loss
+from quorate.core.failover.lost_owner import decide_after_owner_loss
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.failover.moves import (
     cancel_move,
     decide_move,
     finish_successful_move,
-    leave_unfit_owner,
-    return_after_failed_move,
+    move_off_unsuitable_owner,
+    roll_back_failed_move,
 )
-from quorate.core.failover.on_hold import decide_on_hold, hold_or_preempt
+from quorate.core.failover.on_hold import decide_held_group, hold_or_preempt
 from quorate.core.failover.primary import (
     choose_primary,
-    insert_choose_phase,
-    leave_never_primary_node,
-    leave_node_with_lost_data,
+    insert_primary_election,
+    move_off_never_primary_node,
+    move_off_node_with_lost_data,
 )
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.ranking import PlacementMode
-from quorate.core.placement.readers import has_primary, reads_replicas
+from quorate.core.placement.readers import has_source_primary, reads_replicas
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -64,7 +64,7 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, is_as_desired, wants_online
 
 
-def decide(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
+def decide_group(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
     """Return the next assignment of a group, or the reasons why the group must wait."""
     if is_clone_instance(group.id):
         return NO_CHANGE  # the decision about the stored group covers all its instances
@@ -76,7 +76,7 @@ def decide(placement_state: PlacementState, group: GroupSpec, decision_time: Dec
     if known.record.phase == "choose":
         return choose_primary(placement_state, group, known.record, decision_time)
     result = _decide_placed_group(placement_state, group, known.record, decision_time)
-    return insert_choose_phase(placement_state.view, group, known.record, result)
+    return insert_primary_election(placement_state.view, group, known.record, result)
 
 
 def _decide_placed_group(
@@ -89,9 +89,9 @@ def _decide_placed_group(
         end_s = maintenance_end_s(view, group.id, current.owner, decision_time.wall_s)
         maintenance_wait = DecisionResult(waits=(off,), next_check_s=end_s)
     if not view.owner_is_up(current):
-        if missing_proof(view, group.id) is not None:
+        if fencing_shortfall(view, group.id) is not None:
             return NO_CHANGE  # fencing is not sufficient yet: the group may still run on the lost owner
-        return maintenance_wait or decide_after_loss(placement_state, group, current, decision_time)
+        return maintenance_wait or decide_after_owner_loss(placement_state, group, current, decision_time)
     status = view.group_status(current)
     if current.phase == "stop":
         return _decide_stopping_group(placement_state, group, current, status, decision_time)
@@ -99,24 +99,25 @@ def _decide_placed_group(
     if found is not None:
         return found
     if current.phase == "hold":
-        return decide_on_hold(placement_state, group, current, status, decision_time)
+        return decide_held_group(placement_state, group, current, status, decision_time)
     for leave in (
         move_to_adopted_data,
-        return_after_failed_move,
+        roll_back_failed_move,
         move_to_initial_data,
-        leave_node_with_lost_data,
-        leave_unfit_owner,
-        leave_never_primary_node,
+        move_off_node_with_lost_data,
+        move_off_unsuitable_owner,
+        move_off_never_primary_node,
     ):
         if (found := leave(placement_state, group, current, decision_time)) is not None:
             return found
-    if (why := reason_to_leave(status, view.intent(group.id))) is not None:
+    if (why := requested_failover_reason(status, view.intent(group.id))) is not None:
         fail_over = partial(_fail_over, placement_state, current, why, decision_time)
         return (
-            move_with_companions(placement_state, group, current, decision_time, fail_over, is_down=True) or NO_CHANGE
+            move_with_colocated_groups(placement_state, group, current, decision_time, fail_over, is_down=True)
+            or NO_CHANGE
         )
     may_follow = group.needs_copy_of and _resource_lock(view, group, status) is None
-    if may_follow and (found := follow_instances(placement_state, group, current, decision_time)) is not None:
+    if may_follow and (found := move_to_required_instances(placement_state, group, current, decision_time)) is not None:
         return found
     if status is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), status):
         return NO_CHANGE
@@ -125,7 +126,7 @@ def _decide_placed_group(
     if not wants_online(view.intent(group.id)) or _resource_lock(view, group, status) is not None:
         return NO_CHANGE
     return (
-        leave_failing_node(placement_state, group, current, decision_time)
+        move_off_failing_node(placement_state, group, current, decision_time)
         or _follow_others(placement_state, group, current, decision_time)
         or returning.decide_failback(placement_state, group, current, decision_time)
     )
@@ -143,7 +144,7 @@ def _follow_others(
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
         return None
     found = placement_violation(placement_state, group, current.owner)
-    if found is None and reads and has_primary(placement_state.view, group, current.owner):
+    if found is None and reads and has_source_primary(placement_state.view, group, current.owner):
         found = Reason(code="beside_primary", node=current.owner, subject=group.reads_from)
     if found is None or found.code not in {"companions_elsewhere", "no_replica_to_read", "beside_primary"}:
         return None
@@ -249,7 +250,9 @@ def _decide_requested_leave(
     if not group.is_core and placement_state.drain_limit_reached(current.owner):
         return DecisionResult(waits=(why, Reason(code="drain_limit", node=current.owner)))
     to = node_intent.drain_target
-    if to and not (placement_violation(placement_state, group, to) or failed_check_on(placement_state, group, to)):
+    if to and not (
+        placement_violation(placement_state, group, to) or blocking_failed_check(placement_state, group, to)
+    ):
         chosen = Reason(code="drain_target", node=to)
     else:
         best, against = choose_node(placement_state, group, "move", owner=current.owner)
@@ -277,7 +280,7 @@ def _fail_over(
     view = placement_state.view
     intent, limit = view.intent(group.id), failover_limit(view, group)
     recent = recent_failovers(view, group, current, decision_time)
-    if (due_s := next_failover_s(view, group, current, decision_time)) > decision_time.wall_s:
+    if (due_s := next_failover_at_s(view, group, current, decision_time)) > decision_time.wall_s:
         ends_s = due_s if due_s < math.inf else None
         return DecisionResult(waits=(Reason(code="failover_limit", detail=str(limit)),), next_check_s=ends_s)
     # Nodes on which the group has already failed within the failover period are tried last, in the order of these

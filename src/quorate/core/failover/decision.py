@@ -9,7 +9,7 @@ from quorate.model.resources.replication import ReplicationRecord
 from quorate.model.resources.workload import Assignment, GroupSpec, Move, Phase, Reason
 
 
-class NewPrimary(LocalValue):
+class PrimaryChange(LocalValue):
     """The record of a replicated resource that must be written together with the assignment of its new primary."""
 
     resource: str
@@ -24,7 +24,7 @@ class Decision(LocalValue):
     guarded_nodes: tuple[int, ...] = ()
     """The nodes whose member records guard the transaction. It must fail if one of them was suspected, declared down
     or admitted again since the decision."""
-    new_primary: NewPrimary | None = None
+    new_primary: PrimaryChange | None = None
     removes: bool = False
     """True if the assignment is deleted, because nothing of the clone instance runs any more."""
 

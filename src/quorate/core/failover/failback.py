@@ -9,14 +9,14 @@ from __future__ import annotations
 from quorate.core.eligibility.checks import check_obstacle
 from quorate.core.failover.decision import NO_CHANGE, DecisionResult, assignment_result, incarnation_of, stop_assignment
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.filters import OTHER_GROUP_CODES, anti_affinity_conflict
+from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, anti_affinity_conflict
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
-def in_window(start: int, end: int, hour: int) -> bool:
+def is_in_failback_window(start: int, end: int, hour: int) -> bool:
     """Return True if `hour` is inside the failback window.
 
     The window may cross midnight. If `start` or `end` is unset, or both are equal, every hour is allowed (FB-04).
@@ -48,7 +48,7 @@ def decide_failback(
         )
         if found is None:
             return _fail_back_to(placement_state, group, current, node, rank, decision_time)
-        if barred is None or barred.code not in OTHER_GROUP_CODES:
+        if barred is None or barred.code not in INTER_GROUP_REASON_CODES:
             barred = found
     return _deferred(barred)
 
@@ -71,7 +71,7 @@ def failback_obstacles(view: ClusterView, group: GroupSpec, current: Assignment)
 
 
 def _deferred(found: Reason | None) -> DecisionResult:
-    if found is None or found.code not in OTHER_GROUP_CODES:
+    if found is None or found.code not in INTER_GROUP_REASON_CODES:
         return NO_CHANGE
     return DecisionResult(waits=(Reason(code="failback_barred", node=found.node), found))
 
@@ -84,7 +84,7 @@ def _fail_back_to(
     rank: int,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    if not in_window(group.failback_window_start, group.failback_window_end, decision_time.hour):
+    if not is_in_failback_window(group.failback_window_start, group.failback_window_end, decision_time.hour):
         hours = f"{group.failback_window_start}-{group.failback_window_end}"
         window = f"{hours} ({placement_state.view.cluster_spec.time_zone or 'local time of the coordinator'})"
         return DecisionResult(

@@ -9,28 +9,33 @@ from __future__ import annotations
 import math
 from functools import partial
 
-from quorate.core.eligibility.checks import check_obstacle, checks_fixed_by_move, failed_reports, is_confirmed
-from quorate.core.failover.companions import move_with_companions
+from quorate.core.eligibility.checks import (
+    check_obstacle,
+    checks_fixed_by_move,
+    failed_check_reports,
+    has_passed_since_failure,
+)
+from quorate.core.failover.companions import move_with_colocated_groups
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
-from quorate.core.failover.limit import next_try_s
+from quorate.core.failover.limit import failed_node_retry_at_s
 from quorate.core.placement.choose import choose_node, rank_nodes
-from quorate.core.placement.filters import OTHER_GROUP_CODES
+from quorate.core.placement.filters import INTER_GROUP_REASON_CODES
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
-def leave_failing_node(
+def move_off_failing_node(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a healthy group off an owner that fails a node check (such as a ping); None if no node is better."""
     view = placement_state.view
-    why = check_obstacle(view, group, current.owner) if failed_reports(view, group, current.owner) else None
+    why = check_obstacle(view, group, current.owner) if failed_check_reports(view, group, current.owner) else None
     if why is None or group.locked_from_moving:
         return None
     leave = partial(_leave, placement_state, current, why, decision_time)
-    return move_with_companions(placement_state, group, current, decision_time, leave, is_down=False)
+    return move_with_colocated_groups(placement_state, group, current, decision_time, leave, is_down=False)
 
 
 def _leave(
@@ -42,11 +47,11 @@ def _leave(
     excluded: frozenset[int],
 ) -> DecisionResult | None:
     view = placement_state.view
-    failed = failed_reports(view, group, current.owner)
+    failed = failed_check_reports(view, group, current.owner)
     # A group that came here although the check had already failed returns only after a backoff to nodes on which
     # it could not run.
     since = min(known.record.failing_since_revision for known in failed.values())
-    retry_s = next_try_s(view, group, current, decision_time)
+    retry_s = failed_node_retry_at_s(view, group, current, decision_time)
     pauses = view.assignments[group.id].revision > since and decision_time.wall_s < retry_s
     failures = current.no_failback_to if pauses else ()
     tried = tuple(
@@ -58,14 +63,14 @@ def _leave(
         (one for one in placement.candidates if checks_fixed_by_move(view, group, current.owner, one.node)), None
     )
     if best is None:
-        obstacles = (*tried, *(one for one in placement.against if one.code in OTHER_GROUP_CODES))
+        obstacles = (*tried, *(one for one in placement.against if one.code in INTER_GROUP_REASON_CODES))
         waits = [one for one in obstacles if checks_fixed_by_move(view, group, current.owner, one.node)]
         ends_s = retry_s if tried and retry_s < math.inf else None
         return DecisionResult(waits=(why, *waits), next_check_s=ends_s) if waits else None
     why, *more = checks_fixed_by_move(view, group, current.owner, best.node)
     # Wait for the best node to confirm. Otherwise the node that responds first would get all groups.
     for gain in (why, *more):
-        if not is_confirmed(view, gain, best.node):
+        if not has_passed_since_failure(view, gain, best.node):
             return DecisionResult(waits=(why, Reason(code="check_repeated", node=best.node, subject=gain.subject)))
     if not group.is_core and placement_state.drain_limit_reached(current.owner):
         return DecisionResult(waits=(why, Reason(code="drain_limit", node=current.owner)))
@@ -73,10 +78,10 @@ def _leave(
     return assignment_result(replace(made, no_failback_to=tried, returns_to=current.owner), current.owner, best.node)
 
 
-def failed_check_on(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
+def blocking_failed_check(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return the failed node check that would move the group off `node` again as soon as it ran there, or None."""
     view = placement_state.view
-    if not failed_reports(view, group, node):
+    if not failed_check_reports(view, group, node):
         return None
     no_better = frozenset(other for other in view.nodes if not checks_fixed_by_move(view, group, node, other))
     best, _ = choose_node(placement_state, group, "move", without=no_better, runs=True)

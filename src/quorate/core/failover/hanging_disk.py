@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.failover.maintenance import maintenance_reason
-from quorate.core.fencing.available_proof import has_automatic_proof
-from quorate.core.fencing.required_proof import required_level
+from quorate.core.fencing.available_proof import can_fence_automatically
+from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.outlook import keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
@@ -20,7 +20,7 @@ RESET_DELAY_S: Final = 15.0
 """Seconds between a node's report of a hung disk and its reset. If the array hangs, other nodes report meanwhile."""
 
 
-def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bool:
+def may_reset_node(view: ClusterView, node: int, group: str, wall_s: float) -> bool:
     """Return True if the cluster may reset `node` automatically, so that `group` can start on another node."""
     if group not in view.groups:
         return False
@@ -31,7 +31,7 @@ def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bo
         and spec.priority != 0
         and spec.failover_threshold != 0
         and rank_nodes(view, spec, "failover", without=frozenset({node})).best is not None
-        and has_automatic_proof(view, node, required_level(view, group))
+        and can_fence_automatically(view, node, required_proof_level(view, group))
         and keeps_quorum_without(view, (node,))
         and not _hangs_elsewhere(view, node)
     )

@@ -7,27 +7,27 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.eligibility.missing_types import missing_type
+from quorate.core.eligibility.missing_types import missing_type_reason
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.replicas import durability_policy_of, possible_nodes
+from quorate.core.placement.replicas import durability_policy_of, possible_owner_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
-CREATING: Final = "its data are being prepared"
+CREATING_DATA_MESSAGE: Final = "its data are being prepared"
 """Status text of a replicated resource while its owner creates the initial data."""
 
 
 def initial_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
     """Return the reason that blocks initializing a replicated resource's data on `node`, or None."""
-    statuses, nodes = replica_statuses(view, spec.id), possible_nodes(view, spec)
+    statuses, nodes = replica_statuses(view, spec.id), possible_owner_nodes(view, spec)
     found = [one for one in nodes if one in statuses and statuses[one].has_data]
     # A node that cannot use the type never reports, and never replaces its data.
-    silent = [one for one in nodes if one not in statuses and missing_type(view, one, (spec.type,)) is None]
+    silent = [one for one in nodes if one not in statuses and missing_type_reason(view, one, (spec.type,)) is None]
     if silent or len(found) > 1:
         names = ", ".join(node_name(view, one) for one in silent or found)
         return Reason(code="data_unknown" if silent else "data_on_several_nodes", subject=spec.name, detail=names)
@@ -36,7 +36,7 @@ def initial_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> R
     return Reason(code="data_exist", node=found[0], subject=spec.name) if found and found != [node] else None
 
 
-def initial_data_wait(view: ClusterView, current: Assignment) -> Reason | None:
+def initial_data_wait_reason(view: ClusterView, current: Assignment) -> Reason | None:
     """Return the reason why a group's replicated resource still waits for its initial data, or None."""
     spec = replicated_resource(view, current.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(current.group)):
@@ -44,7 +44,7 @@ def initial_data_wait(view: ClusterView, current: Assignment) -> Reason | None:
     return initial_data_obstacle(view, spec, current.owner)
 
 
-def creates_initial_data(view: ClusterView, spec: ResourceSpec) -> bool:
+def is_creating_initial_data(view: ClusterView, spec: ResourceSpec) -> bool:
     """Return True if the owner is creating a replicated resource's initial data, or will do so automatically."""
     known = view.assignments.get(spec.group)
     if not spec.is_replicated or spec.id in view.replication or known is None or known.record.phase != "run":
@@ -52,15 +52,17 @@ def creates_initial_data(view: ClusterView, spec: ResourceSpec) -> bool:
     current, statuses = known.record, replica_statuses(view, spec.id)
     if not should_be_online(spec, view.intent(spec.group)) or not view.owner_is_up(current):
         return False
-    if missing_type(view, current.owner, (spec.type,)) is not None or any(
+    if missing_type_reason(view, current.owner, (spec.type,)) is not None or any(
         status.problem for status in statuses.values()
     ):
         return False
     why = initial_data_obstacle(view, spec, current.owner)
-    return why is None or (why.code == "data_unknown" and view.authority.up().keys() >= {*possible_nodes(view, spec)})
+    return why is None or (
+        why.code == "data_unknown" and view.authority.up().keys() >= {*possible_owner_nodes(view, spec)}
+    )
 
 
-def initial_data_failed(view: ClusterView, current: Assignment) -> bool:
+def has_initial_data_failed(view: ClusterView, current: Assignment) -> bool:
     """Return True if the owner has reported, since the user's last change, that it cannot create the initial data."""
     spec = replicated_resource(view, current.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(current.group)):
@@ -76,7 +78,7 @@ def move_to_initial_data(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group to the only node that has data for its new replicated resource."""
-    why = initial_data_wait(placement_state.view, current)
+    why = initial_data_wait_reason(placement_state.view, current)
     if why is None or why.code != "data_exist" or group.locked_from_moving:
         return None
     if (against := placement_violation(placement_state, group, why.node)) is not None:

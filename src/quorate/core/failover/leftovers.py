@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from quorate.core.eligibility.unit_control import why_stop_is_needed
+from quorate.core.eligibility.unit_control import clean_stop_reason
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
@@ -14,7 +14,7 @@ from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 DISK_TYPES: Final = frozenset({"file_system", "lvm_volume_group", "replicated_disk"})
-DISK_AGENTS: Final = frozenset(
+DISK_OCF_AGENTS: Final = frozenset(
     f"ocf:heartbeat:{name}"
     for name in ("Filesystem", "LVM", "LVM-activate", "Raid1", "ZFS", "crypt", "iscsi", "mdraid")
 )
@@ -25,7 +25,9 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
     return frozenset(
         own
         for own, known in view.stored_resources.items()
-        if known.record.type in DISK_TYPES or known.record.type in DISK_AGENTS or why_stop_is_needed(view, known.record)
+        if known.record.type in DISK_TYPES
+        or known.record.type in DISK_OCF_AGENTS
+        or clean_stop_reason(view, known.record)
     )
 
 
@@ -38,20 +40,20 @@ def may_use_disk(view: ClusterView, group: str) -> bool:
     return not disk_resources(view) <= agents
 
 
-def resources_to_probe(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:
+def resources_to_probe(view: ClusterView, node: int, started: Sequence[str], wall_s: float) -> dict[str, bool]:
     """Map each OCF resource that should not run on `node` to whether the node may stop it if it does.
 
-    `noted` are the resources that the node has started and never stopped, including deleted ones. Only these may be
+    `started` are the resources that the node has started and never stopped, including deleted ones. Only these may be
     stopped, and they come first. Any other was started outside the cluster, perhaps on purpose.
     """
     agents = (resource for resource, known in view.stored_resources.items() if is_agent(known.record.type))
     found: dict[str, bool] = {}
-    for resource in (*noted, *agents):
+    for resource in (*started, *agents):
         known = view.resources.get(resource) or view.resources.get(stored_id(resource))
         if known is None:
             found[resource] = find_maintenance(view, "", node, wall_s) is None
         elif not _belongs_on(view, known.record, node):
-            found[resource] = resource in noted and not is_in_maintenance(view, known.record, node, wall_s)
+            found[resource] = resource in started and not is_in_maintenance(view, known.record, node, wall_s)
     return found
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from quorate.core.group_run.restart_policy import FIRST_RETRY_S, retry_backoff_s
+from quorate.core.group_run.restart_policy import FIRST_RETRY_DELAY_S, retry_backoff_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.resource_type import NEVER_MS
@@ -19,7 +19,7 @@ MAX_BACKOFF_STEPS: Final = 32
 """How many failovers beyond the limit are remembered. More would not lengthen the backoff."""
 
 
-def reason_to_leave(status: GroupStatus | None, intent: GroupIntent) -> Reason | None:
+def requested_failover_reason(status: GroupStatus | None, intent: GroupIntent) -> Reason | None:
     """Return the owner's reason for requesting a failover; None if there is none, or a user has cleared it."""
     is_valid = status is not None and status.clear_failures == intent.clear_failures and wants_online(intent)
     return status.gives_up if status is not None and is_valid else None
@@ -30,7 +30,7 @@ def failover_limit(view: ClusterView, group: GroupSpec) -> int:
     return group.failover_threshold if group.failover_threshold is not None else max(len(view.nodes) - 1, 0)
 
 
-def counted_failovers(view: ClusterView, current: Assignment) -> tuple[float, ...]:
+def uncleared_failovers(view: ClusterView, current: Assignment) -> tuple[float, ...]:
     """Return the wall-clock times of a group's failovers since a user last cleared its failures."""
     return current.failovers if current.clear_failures == view.intent(current.group).clear_failures else ()
 
@@ -39,11 +39,13 @@ def recent_failovers(view: ClusterView, group: GroupSpec, current: Assignment, t
     """Return the wall-clock times of the failovers that count toward the group's failover limit."""
     period_s = group.failover_period_h * 3600
     return tuple(
-        at for at in counted_failovers(view, current) if not period_s or time.wall_s - time.clamp_to_past(at) < period_s
+        at
+        for at in uncleared_failovers(view, current)
+        if not period_s or time.wall_s - time.clamp_to_past(at) < period_s
     )
 
 
-def next_failover_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
+def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
     """Return the wall-clock time from which the group may fail over again; infinity if its settings forbid it.
 
     Beyond the limit, failovers use the same backoff as late retries (decision 0271).
@@ -60,16 +62,16 @@ def next_failover_s(view: ClusterView, group: GroupSpec, current: Assignment, ti
 def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BACKOFF_STEPS) -> float:
     """Return the backoff after `before` failovers beyond the limit, in seconds. The default gives the maximum.
 
-    It is infinite if a critical resource allows no late retries. It is at least `FIRST_RETRY_S`, so that a short retry
+    It is infinite if a critical resource allows no late retries. It is at least `FIRST_RETRY_DELAY_S`, so that a short retry
     period cannot make a group flap.
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (
         math.inf if one.retry_period_on_failure_ms == NEVER_MS else retry_backoff_s(one, before) for one in critical
     )
-    return max([FIRST_RETRY_S, *pauses_s])
+    return max([FIRST_RETRY_DELAY_S, *pauses_s])
 
 
-def next_try_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
+def failed_node_retry_at_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
     """Return the wall-clock time from which a failed node check may move the group to a node where it failed."""
     return time.clamp_to_past(current.at_s) + failover_backoff_s(view, group)

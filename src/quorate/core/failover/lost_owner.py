@@ -11,7 +11,7 @@ from typing import Final
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
 from quorate.core.failover.decision import DecisionResult, assignment_result, run_assignment
 from quorate.core.failover.on_hold import hold_or_preempt
-from quorate.core.fencing.required_proof import required_level
+from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
 from quorate.core.network.discovery import timings_of
 from quorate.core.placement.choose import choose_node, placement_violation
@@ -26,7 +26,7 @@ Normally a node is up within a second of its join request. If it is not up after
 it has another release."""
 
 
-def decide_after_loss(
+def decide_after_owner_loss(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
     """Decide which node gets a group whose owner was lost, and whether the group starts there."""
@@ -35,7 +35,7 @@ def decide_after_loss(
     wanted = wants_online(intent)
     cold = _is_cold_start(placement_state, group)
     by_hand = cold and _requested_since_forming(placement_state, group)
-    if wanted and (waits := wait_after_forming(placement_state, group, current, decision_time)) is not None:
+    if wanted and (waits := cold_start_wait(placement_state, group, current, decision_time)) is not None:
         return waits
     lost = Reason(code="owner_lost", node=current.owner, detail=_proof(placement_state, current.owner))
     started = cold and view.formed is not None and not view.formed.record.machine_kept_running
@@ -67,7 +67,7 @@ def _may_be_lost_too(
     """
     view = placement_state.view
     owner = view.authority.members.get(current.owner)
-    if node not in view.silent_nodes or owner is None or required_level(view, group.id) == "lease":
+    if node not in view.silent_nodes or owner is None or required_proof_level(view, group.id) == "lease":
         return False
     longest_s = MAX_SUSPICION_DELAY_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
     return time.wall_s < time.clamp_to_past(owner.record.at_s) + longest_s
@@ -90,7 +90,7 @@ def _requested_since_forming(placement_state: PlacementState, group: GroupSpec) 
     return formed is not None and known is not None and known.revision > formed.revision
 
 
-def wait_after_forming(
+def cold_start_wait(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Return a result that makes the group wait for its preferred or last owner after a cold start, or None.

@@ -13,11 +13,11 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
-from quorate.core.failover.failed_check import failed_check_on
-from quorate.core.failover.limit import reason_to_leave
+from quorate.core.failover.failed_check import blocking_failed_check
+from quorate.core.failover.limit import requested_failover_reason
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.placement.choose import choose_node, placement_violation
-from quorate.core.placement.filters import CONSTRAINT_CODES, requirements_of, violated_constraint
+from quorate.core.placement.filters import CONSTRAINT_REASON_CODES, requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
@@ -43,27 +43,29 @@ def decide_move(
     if move.starts:
         why = Reason(code="start_requested", node=current.owner, subject=move.author, detail=move.reason)
     if move.cancels:
-        return _finish_request(current, move, (Reason(code="move_cancelled", subject=move.author),))
+        return _finish_without_move(current, move, (Reason(code="move_cancelled", subject=move.author),))
     found: Reason | None = None
     chosen = Reason(code="named_by_request", node=move.to)
     target = move.to
     if group.locked_from_moving:
         found = Reason(code="locked_from_moving")
     elif move.to:
-        found = placement_violation(placement_state, group, move.to) or failed_check_on(placement_state, group, move.to)
+        found = placement_violation(placement_state, group, move.to) or blocking_failed_check(
+            placement_state, group, move.to
+        )
     else:
         best, _ = choose_node(placement_state, group, "move", without=frozenset({current.owner}))
         found = Reason(code="nowhere_to_go") if best is None else None
         target, chosen = (best.node, best.reason) if best is not None else (0, chosen)
     if found is not None and move.queue and found.code != "locked_from_moving":
         return DecisionResult(waits=(Reason(code="move_queued", node=move.to), found))
-    if found is not None and (barred := _cannot_start(placement_state, group, current)) is not None:
+    if found is not None and (barred := _start_constraint(placement_state, group, current)) is not None:
         on_hold = run_assignment(
             view, current, current.owner, current.cause, (why, found, barred), decision_time, phase="hold"
         )
         return assignment_result(on_hold, current.owner, finishes_move=move)
     if found is not None or target == current.owner:
-        return _finish_request(current, move, (why, found or Reason(code="already_there", node=target)))
+        return _finish_without_move(current, move, (why, found or Reason(code="already_there", node=target)))
     # Block the failback to the preferred owners until they restart. Otherwise it would undo this move.
     stay = tuple(
         Reason(code="moved_by_hand", node=node, detail=incarnation_of(view, node)) for node in group.preferred_owners
@@ -78,15 +80,15 @@ def decide_move(
     return assignment_result(made, current.owner, target)
 
 
-def _cannot_start(placement_state: PlacementState, group: GroupSpec, current: Assignment) -> Reason | None:
+def _start_constraint(placement_state: PlacementState, group: GroupSpec, current: Assignment) -> Reason | None:
     status = placement_state.view.group_status(current)
     if status is not None and any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
     found = placement_violation(placement_state, group, current.owner)
-    return found if found is not None and found.code in CONSTRAINT_CODES else None
+    return found if found is not None and found.code in CONSTRAINT_REASON_CODES else None
 
 
-def leave_unfit_owner(
+def move_off_unsuitable_owner(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a stopped group if its owner lacks a systemd unit or resource type, or is not a possible owner.
@@ -114,7 +116,7 @@ def leave_unfit_owner(
     return assignment_result(made, current.owner, best.node)
 
 
-def _finish_request(current: Assignment, move: Move, reasons: tuple[Reason, ...]) -> DecisionResult:
+def _finish_without_move(current: Assignment, move: Move, reasons: tuple[Reason, ...]) -> DecisionResult:
     return assignment_result(replace(current, reasons=(*current.reasons, *reasons)), current.owner, finishes_move=move)
 
 
@@ -127,7 +129,7 @@ def cancel_move(
     return assignment_result(replace(made, no_failback_to=(), drained_from=0), current.owner, finishes_move=move)
 
 
-def return_after_failed_move(
+def roll_back_failed_move(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Roll back a move that allows it, if the group failed to come online on the target node; otherwise None."""
@@ -148,7 +150,7 @@ def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
     This includes failures that cause no failover, such as that of a resource on probation.
     """
     status, intent = view.group_status(current), view.intent(current.group)
-    if (why := reason_to_leave(status, intent)) is not None:
+    if (why := requested_failover_reason(status, intent)) is not None:
         return why
     if status is None or status.clear_failures != intent.clear_failures:
         return None

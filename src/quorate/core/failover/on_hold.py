@@ -42,7 +42,7 @@ def hold_or_preempt(
     return DecisionResult((*made_room, Decision(held, None, (current.owner, node))), against, room_on_node=room_on_node)
 
 
-def decide_on_hold(
+def decide_held_group(
     placement_state: PlacementState,
     group: GroupSpec,
     current: Assignment,

@@ -14,7 +14,7 @@ from __future__ import annotations
 from quorate.core.failover.decision import (
     Decision,
     DecisionResult,
-    NewPrimary,
+    PrimaryChange,
     assignment_result,
     run_assignment,
     stop_assignment,
@@ -22,21 +22,21 @@ from quorate.core.failover.decision import (
 from quorate.core.failover.replica_reports import (
     STANDBY_REPORT_TIMEOUT_S,
     ReplicaReports,
-    awaits_standbys,
-    missing_reasons,
-    primary_data_lost,
+    is_awaiting_standbys,
+    missing_replica_reasons,
+    primary_data_loss_reason,
     replica_reports,
     replica_statuses,
     replicated_resource,
     report_deadline_s,
 )
-from quorate.core.fencing.required_proof import missing_proofs_for_loss
+from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.choose import choose_node, placement_violation, rank_nodes
 from quorate.core.placement.replicas import durability_policy_of, is_primary_running
 from quorate.core.placement.state import PlacementState
 from quorate.core.replication.choice import (
-    max_advanced,
     missing_reports,
+    most_advanced_node,
     with_new_primary,
     without_discarded,
     without_never_primary,
@@ -47,7 +47,7 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
 
-def insert_choose_phase(
+def insert_primary_election(
     view: ClusterView, group: GroupSpec, current: Assignment, result: DecisionResult
 ) -> DecisionResult:
     """Turn a replicated group's change of owner into a primary election (assignment phase *choose*).
@@ -62,7 +62,7 @@ def insert_choose_phase(
     def changed(decision: Decision) -> Decision:
         made = decision.assignment
         stays = (made.owner, made.incarnation) == (current.owner, current.incarnation) and current.phase != "hold"
-        if made.group != group.id or made.phase != "run" or (stays and primary_data_lost(view, current) is None):
+        if made.group != group.id or made.phase != "run" or (stays and primary_data_loss_reason(view, current) is None):
             return decision
         choice = replace(made, phase="choose", owner=current.owner, incarnation=current.incarnation, to=made.owner)
         return replace(decision, assignment=choice)
@@ -70,7 +70,7 @@ def insert_choose_phase(
     return replace(result, decisions=tuple(changed(decision) for decision in result.decisions))
 
 
-def leave_node_with_lost_data(
+def move_off_node_with_lost_data(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Stop a group whose owner has lost the data of its replica, so that the cluster elects another primary.
@@ -79,7 +79,7 @@ def leave_node_with_lost_data(
     can take it now, because an operator can accept data loss only during the election.
     """
     view = placement_state.view
-    spec, why = replicated_resource(view, group.id), primary_data_lost(view, current)
+    spec, why = replicated_resource(view, group.id), primary_data_loss_reason(view, current)
     if spec is None or why is None or not should_be_online(spec, view.intent(group.id)):
         return None
     status = view.group_status(current)
@@ -90,7 +90,7 @@ def leave_node_with_lost_data(
     return assignment_result(stop_assignment(current, to, "resource_failed", (why,), decision_time), current.owner, to)
 
 
-def leave_never_primary_node(
+def move_off_never_primary_node(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group off a node that is configured as `never_primary`, as soon as another node can take it.
@@ -125,7 +125,7 @@ def choose_primary(
     if found is None:  # the resource was deleted meanwhile
         made = run_assignment(view, current, current.to or current.owner, current.cause, current.reasons, decision_time)
         return DecisionResult((Decision(made, None, (made.owner,)),))
-    missing = missing_reasons(view, found)
+    missing = missing_replica_reasons(view, found)
     accepted = _accepted_loss(view, found.spec, current) if missing else None
     if missing and (accepted is None or not found.positions):
         return DecisionResult(waits=missing)
@@ -134,7 +134,7 @@ def choose_primary(
     ):
         return DecisionResult(waits=(accepted, *missing), next_check_s=until_s)
     until_s = decision_time.clamp_to_past(current.at_s) + STANDBY_REPORT_TIMEOUT_S
-    if decision_time.wall_s < until_s and awaits_standbys(view, found, current.cause):
+    if decision_time.wall_s < until_s and is_awaiting_standbys(view, found, current.cause):
         return DecisionResult(next_check_s=until_s)
     return _with_newest_replica(placement_state, group, current, found, accepted, decision_time)
 
@@ -153,7 +153,7 @@ def _with_newest_replica(
     positions = without_never_primary(found.record, found.positions, policy)
     if not positions:
         barred = (Reason(code="never_primary", node=node, subject=found.spec.name) for node in sorted(found.positions))
-        return DecisionResult(waits=(*missing_reasons(view, found), *barred))
+        return DecisionResult(waits=(*missing_replica_reasons(view, found), *barred))
     others = {node: position for node, position in positions.items() if node != current.owner}
     if current.cause == "returned" and others and not missing_reports(found.record, others):
         positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack
@@ -170,14 +170,14 @@ def _with_newest_replica(
     ranked = tuple(
         candidate.node for candidate in rank_nodes(placement_state, group, "failover", owner=current.owner).candidates
     )
-    owner = max_advanced(able, [node for node in (current.to, *ranked) if node not in policy.never_primary])
+    owner = most_advanced_node(able, [node for node in (current.to, *ranked) if node not in policy.never_primary])
     has_everything = accepted is None and found.spec.keeps_acknowledged_changes
     chosen = Reason(code="has_every_change" if has_everything else "newest_answer", node=owner, subject=found.spec.name)
-    why = (chosen,) if accepted is None else (*missing_reasons(view, found), accepted, chosen)
+    why = (chosen,) if accepted is None else (*missing_replica_reasons(view, found), accepted, chosen)
     made = run_assignment(view, current, owner, current.cause, (*current.reasons, *why), decision_time)
     made = replace(made, returns_to=current.returns_to)
     record = with_new_primary(found.record, owner, positions, policy, after_loss=accepted is not None)
-    return DecisionResult((Decision(made, None, (owner,), NewPrimary(found.spec.id, record)),))
+    return DecisionResult((Decision(made, None, (owner,), PrimaryChange(found.spec.id, record)),))
 
 
 def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -> Reason | None:
@@ -190,6 +190,6 @@ def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -
     if spec.acceptable_loss == "any":
         return Reason(code="loss_acceptable", subject=spec.name)
     accepted = view.intent(current.group).accepted_loss
-    if accepted is None or accepted.number != current.number or missing_proofs_for_loss(view, current.group):
+    if accepted is None or accepted.number != current.number or unfenced_primaries(view, current.group):
         return None
     return Reason(code="loss_accepted", subject=accepted.author, detail=accepted.reason)

@@ -78,7 +78,7 @@ def report_deadline_s(
     return max((at_s + REPORT_TIMEOUT_S for at_s in since_s), default=0.0)
 
 
-def awaits_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
+def is_awaiting_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
     """Return True if a primary election still lacks the position of a healthy standby.
 
     In a switchover, this includes the previous primary. Otherwise the new one would start without this standby.
@@ -91,7 +91,7 @@ def awaits_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> boo
     )
 
 
-def missing_reasons(view: ClusterView, found: ReplicaReports) -> tuple[Reason, ...]:
+def missing_replica_reasons(view: ClusterView, found: ReplicaReports) -> tuple[Reason, ...]:
     """Return a `Reason` for each missing replica report or lost replica that blocks a primary election."""
     missing = tuple(_missing_reason(view, found.spec, one) for one in found.missing)
     lost = nodes_that_lost_data(view, found.spec) if missing else ()
@@ -108,7 +108,7 @@ def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ..
     )
 
 
-def primary_data_lost(view: ClusterView, current: Assignment) -> Reason | None:
+def primary_data_loss_reason(view: ClusterView, current: Assignment) -> Reason | None:
     """Return a reason if the owner cannot start its replica as primary, because the replica has lost data."""
     spec = replicated_resource(view, current.group)
     if spec is None or current.owner not in nodes_that_lost_data(view, spec):

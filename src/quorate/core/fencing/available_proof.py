@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.fencing.required_proof import required_level
+from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.fencing.targets import fence_levels
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.core.view.cluster_view import ClusterView
@@ -15,7 +15,7 @@ def missing_secrets(device: FenceDevice) -> tuple[str, ...]:
     return tuple(sorted(name for name, secret in device.secrets.items() if secret.missing))
 
 
-def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool:
+def can_fence_automatically(view: ClusterView, node: int, level: ProofLevel) -> bool:
     """Return True if a fence device or watchdog can stop a lost `node` as `level` requires, with no operator."""
     # A fence device gives the strongest proof, but it does not work without its password.
     if any(not any(missing_secrets(device) for device in level) for level in fence_levels(view, node)):
@@ -25,11 +25,11 @@ def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool
     return level == "watchdog" and armed_s > 0.0
 
 
-def nodes_without_automatic_proof(view: ClusterView, group: str) -> tuple[int, ...]:
+def nodes_needing_manual_fencing(view: ClusterView, group: str) -> tuple[int, ...]:
     """Return the group's possible owners that only an operator could confirm as stopped after their loss."""
-    level = required_level(view, group)
+    level = required_proof_level(view, group)
     if level == "lease":
         return ()
     members = view.resources_of.get(group, {}).values()
     able = [n for n in sorted(view.nodes) if all(not m.possible_owners or n in m.possible_owners for m in members)]
-    return tuple(node for node in able if not has_automatic_proof(view, node, level))
+    return tuple(node for node in able if not can_fence_automatically(view, node, level))

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.eligibility.unit_control import why_stop_is_needed
+from quorate.core.eligibility.unit_control import clean_stop_reason
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.cluster.membership import Proof
@@ -32,24 +32,24 @@ PROOF_STRENGTH: Final[dict[Proof, int]] = {
 *released* and *ended* are strong, because the node's sentinel has verified that all its resources stopped."""
 
 
-class MissingProof(LocalValue):
+class FencingShortfall(LocalValue):
     """A lost node whose evidence of having stopped (`proof`) is weaker than the required proof level."""
 
     node: int
     proof: Proof
-    required_level: ProofLevel
+    required_proof_level: ProofLevel
 
 
-def proof_satisfies(proof: Proof, level: ProofLevel) -> bool:
+def meets_proof_level(proof: Proof, level: ProofLevel) -> bool:
     """Return True if `proof`, the evidence that a node has stopped, meets the proof level `level`."""
     return PROOF_STRENGTH[proof] >= PROOF_LEVELS.index(level)
 
 
-def proof_for_resource(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
+def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
     """Return the proof level that a resource requires. For a systemd unit, it depends on the nodes' reports."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to a separate disk (decision 0267)
-    return "watchdog" if spec.required_proof == "lease" and why_stop_is_needed(view, spec) else spec.required_proof
+    return "watchdog" if spec.required_proof == "lease" and clean_stop_reason(view, spec) else spec.required_proof
 
 
 def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:
@@ -59,14 +59,14 @@ def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:
     )
 
 
-def required_level(view: ClusterView, group: str) -> ProofLevel:
+def required_proof_level(view: ClusterView, group: str) -> ProofLevel:
     """Return the strongest proof level (lease, watchdog or fenced) that a group or its resources require."""
     known = view.groups.get(group)
-    levels = [proof_for_resource(view, spec) for spec in view.resources_of.get(group, {}).values()]
+    levels = [resource_proof_level(view, spec) for spec in view.resources_of.get(group, {}).values()]
     return max([known.record.required_proof if known is not None else "lease", *levels], key=PROOF_LEVELS.index)
 
 
-def missing_proof(view: ClusterView, group: str) -> MissingProof | None:
+def fencing_shortfall(view: ClusterView, group: str) -> FencingShortfall | None:
     """Return the shortfall if the group's owner is down but not yet fenced as the group requires; else None."""
     known = view.assignments.get(group)
     if known is None or group not in view.groups:
@@ -74,13 +74,13 @@ def missing_proof(view: ClusterView, group: str) -> MissingProof | None:
     member = view.authority.members.get(known.record.owner)
     if member is None or member.record.state == "up" or member.record.incarnation != known.record.incarnation:
         return None  # the owner was evicted, is still up in that incarnation, or is back in another incarnation
-    level = required_level(view, group)
-    if proof_satisfies(member.record.proof, level):
+    level = required_proof_level(view, group)
+    if meets_proof_level(member.record.proof, level):
         return None
-    return MissingProof(known.record.owner, member.record.proof, level)
+    return FencingShortfall(known.record.owner, member.record.proof, level)
 
 
-def missing_proofs_for_loss(view: ClusterView, group: str) -> tuple[MissingProof, ...]:
+def unfenced_primaries(view: ClusterView, group: str) -> tuple[FencingShortfall, ...]:
     """Return the lost former primaries of the group that must be fenced before data loss can be accepted.
 
     A primary without standbys acknowledges changes alone. If it was only paused, it does so again when it resumes, and
@@ -91,22 +91,22 @@ def missing_proofs_for_loss(view: ClusterView, group: str) -> tuple[MissingProof
     nodes = {one.primary for known in found if known is not None for one in known.record.durability}
     lost = ((node, view.authority.members.get(node)) for node in sorted(nodes))
     return tuple(
-        MissingProof(node, member.record.proof, "fenced")
+        FencingShortfall(node, member.record.proof, "fenced")
         for node, member in lost
-        if member is not None and member.record.state == "down" and not proof_satisfies(member.record.proof, "fenced")
+        if member is not None and member.record.state == "down" and not meets_proof_level(member.record.proof, "fenced")
     )
 
 
-def groups_that_need_proof(view: ClusterView, node: int) -> tuple[str, ...]:
+def groups_needing_fencing(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the groups that would benefit from fencing the lost `node`.
 
     They either wait for that, or had a primary on the node, so that data loss cannot be accepted before.
     """
-    previous = {group for group in view.groups if any(one.node == node for one in missing_proofs_for_loss(view, group))}
-    return tuple(sorted(previous.union(groups_waiting_for_proof(view, node))))
+    previous = {group for group in view.groups if any(one.node == node for one in unfenced_primaries(view, group))}
+    return tuple(sorted(previous.union(groups_awaiting_fencing(view, node))))
 
 
-def groups_waiting_for_proof(view: ClusterView, node: int) -> tuple[str, ...]:
+def groups_awaiting_fencing(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the groups that cannot fail over until their lost owner `node` is fenced."""
     found = (group for group, known in sorted(view.assignments.items()) if known.record.owner == node)
-    return tuple(group for group in found if missing_proof(view, group) is not None)
+    return tuple(group for group in found if fencing_shortfall(view, group) is not None)

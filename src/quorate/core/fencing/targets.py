@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.authority.timings import Timings
-from quorate.core.fencing.required_proof import groups_waiting_for_proof
+from quorate.core.fencing.required_proof import groups_awaiting_fencing
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
@@ -20,7 +20,7 @@ from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice
 from quorate.model.cluster.membership import Attestation, MemberRecord
 from quorate.model.records import Guard, Put, Unchanged, guard
 
-ATTEMPTS_KEPT: Final = 20
+MAX_RECORDED_FENCE_ATTEMPTS: Final = 20
 """The number of fence attempts that are kept for each node."""
 
 FenceLevel = tuple[FenceDevice, ...]
@@ -74,7 +74,7 @@ def _is_back(view: ClusterView, record: MemberRecord) -> bool:
     return join_request is not None and join_request.record.incarnation != record.incarnation
 
 
-def wait_before_fencing_s(view: ClusterView, target: FenceTarget, timings: Timings) -> float:
+def fencing_delay_s(view: ClusterView, target: FenceTarget, timings: Timings) -> float:
     """Return how long a node must have been suspected before a fence agent is called, in seconds.
 
     If only its heartbeats are blocked, the node is alive and clears the suspicion through etcd. It gets two commit
@@ -102,12 +102,12 @@ def is_still_target(view: ClusterView, target: FenceTarget) -> bool:
     """
     node = target.node
     known = view.authority.members.get(node)
-    if known is None or not is_unchanged(known.record, target):
+    if known is None or not matches_fence_target(known.record, target):
         return False
-    return bool(target.suspicion) or (node not in view.authority.joins and bool(groups_waiting_for_proof(view, node)))
+    return bool(target.suspicion) or (node not in view.authority.joins and bool(groups_awaiting_fencing(view, node)))
 
 
-def is_unchanged(record: MemberRecord, target: FenceTarget) -> bool:
+def matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
     """Return True if a node's member record is still in the state for which `target` was chosen for fencing."""
     suspicion = record.suspicion
     if not target.suspicion:
@@ -136,13 +136,13 @@ def fencing_transaction(
     return (Unchanged(key, known.revision),), (Put(key, encode(new_record)),)
 
 
-def attempt_transaction(
+def fence_attempt_transaction(
     view: ClusterView, node: int, attempt: FenceAttempt
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that adds a fence attempt to the node's history."""
     key, known = keys.fencing(node), view.fence_histories.get(node)
     previous = known.record.attempts if known is not None else ()
-    made = FenceHistory(attempts=(*previous, attempt)[-ATTEMPTS_KEPT:])
+    made = FenceHistory(attempts=(*previous, attempt)[-MAX_RECORDED_FENCE_ATTEMPTS:])
     before: Guard = guard(key, known)
     return (before, *view.authority.eviction_guards(node)), (Put(key, encode(made)),)
 

@@ -10,8 +10,8 @@ Each node reports its watchdog timeout for its current incarnation. A new coordi
 
 from __future__ import annotations
 
-from quorate.core.authority.timings import CLOCK_RATE_BOUND
-from quorate.core.fencing.required_proof import groups_waiting_for_proof, missing_proof
+from quorate.core.authority.timings import MAX_CLOCK_DRIFT
+from quorate.core.fencing.required_proof import fencing_shortfall, groups_awaiting_fencing
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -44,15 +44,18 @@ class WatchdogTimers:
             record = known.record
             timeout_s = watchdog_timeout_s(view, node, record.incarnation)
             lost = record.state == "down" and record.proof == "lease_over" and timeout_s > 0.0
-            groups = groups_waiting_for_proof(view, node) if lost else ()
-            if any((found := missing_proof(view, group)) and found.required_level == "watchdog" for group in groups):
+            groups = groups_awaiting_fencing(view, node) if lost else ()
+            if any(
+                (found := fencing_shortfall(view, group)) and found.required_proof_level == "watchdog"
+                for group in groups
+            ):
                 waiting[node, record.incarnation] = timeout_s
         self._begun = {node_incarnation: self._begun.get(node_incarnation, now) for node_incarnation in waiting}
         guards: list[Guard] = []
         writes: list[Put] = []
         later: list[float] = []
         for (node, incarnation), timeout_s in sorted(waiting.items()):
-            wait_s = timeout_s * (1 + CLOCK_RATE_BOUND) / (1 - CLOCK_RATE_BOUND)
+            wait_s = timeout_s * (1 + MAX_CLOCK_DRIFT) / (1 - MAX_CLOCK_DRIFT)
             due = self._begun[node, incarnation] + wait_s
             if now < due:
                 later.append(due)

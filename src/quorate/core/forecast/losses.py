@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from quorate.core.fencing.available_proof import has_automatic_proof
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.fencing.available_proof import can_fence_automatically
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.forecast.replicas import groups_losing_required_replicas
-from quorate.core.forecast.simulate import Baseline, ForecastStep, Prediction, StepKind, predict
-from quorate.core.quorum.outlook import failure_tolerance_after, keeps_quorum_without, renews_without_store
+from quorate.core.forecast.simulate import ForecastBaseline, ForecastStep, ForecastStepKind, Prediction, predict
+from quorate.core.quorum.outlook import can_renew_without_store, failure_tolerance_after, keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
@@ -44,7 +44,7 @@ def predict_loss(
     view: ClusterView,
     lost: Iterable[int],
     decision_time: DecisionTime,
-    usual: Baseline | None = None,
+    usual: ForecastBaseline | None = None,
     *,
     needs_majority: bool = True,
 ) -> LossForecast:
@@ -60,12 +60,12 @@ def predict_loss(
     waiting = tuple(
         group
         for group in sorted(view.stored_groups)
-        if missing_proof(changed_copy, group) and not missing_proof(view, group)
+        if fencing_shortfall(changed_copy, group) and not fencing_shortfall(view, group)
     )
     leads = keeps and bool(changed_copy.authority.up())
     # The coordinator cannot declare the lost nodes down without a majority, so it still needs their acknowledgements.
     leases_end = not keeps and not (
-        view.authority.up().keys().isdisjoint(lost_voters) and renews_without_store(view, view.authority.up())
+        view.authority.up().keys().isdisjoint(lost_voters) and can_renew_without_store(view, view.authority.up())
     )
     commits_wait = groups_losing_required_replicas(view, changed_copy)
     found = predict(view, changed_copy, decision_time, leads=leads, leases_expire=leases_end, baseline=usual)
@@ -75,12 +75,12 @@ def predict_loss(
         found,
         failure_tolerance_after(view, frozenset(lost_voters)),
         waiting,
-        tuple(_moved(view, changed_copy, found)),
+        tuple(_net_steps(view, changed_copy, found)),
         commits_wait,
     )
 
 
-def _moved(before: ClusterView, after: ClusterView, found: Prediction) -> Iterator[ForecastStep]:
+def _net_steps(before: ClusterView, after: ClusterView, found: Prediction) -> Iterator[ForecastStep]:
     """Yield one step per group, from its first to its last node, merging any intermediate steps."""
     steps: dict[str, list[ForecastStep]] = {}
     for step in found.steps:
@@ -93,7 +93,7 @@ def _moved(before: ClusterView, after: ClusterView, found: Prediction) -> Iterat
         source, target = known.record.owner if known is not None else 0, ended.record.owner
         kinds = [step.what for step in own]
         decided = next((step for step in reversed(own) if step.what not in {"stop", "start"}), None)
-        what: StepKind
+        what: ForecastStepKind
         if ended.record.phase == "hold" and "hold" in kinds:
             what = "hold"
         elif source != target:
@@ -122,6 +122,6 @@ def declare_down_writes(view: ClusterView, lost: set[int]) -> list[tuple[str, by
 
 
 def _proof(view: ClusterView, node: int) -> Proof:
-    if has_automatic_proof(view, node, "fenced"):
+    if can_fence_automatically(view, node, "fenced"):
         return "fenced"
-    return "watchdog" if has_automatic_proof(view, node, "watchdog") else "lease_over"
+    return "watchdog" if can_fence_automatically(view, node, "watchdog") else "lease_over"

@@ -15,7 +15,7 @@ from typing import Final
 
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.simulate import predict_baseline
-from quorate.core.membership.quarantine import waiting_in_quarantine
+from quorate.core.membership.quarantine import quarantined_joining_nodes
 from quorate.core.placement.filters import Requirements, affinity_nodes, requirements_of, violated_constraint
 from quorate.core.placement.preemption import groups_to_preempt, may_preempt
 from quorate.core.placement.state import PlacementState
@@ -24,10 +24,10 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import GroupSpec, wants_online
 
-MAX_FORECASTS: Final = 1000
+MAX_FORECAST_SIZE: Final = 1000
 """The largest product of nodes and groups that is fully simulated; above it, an approximate search is used. This
 size takes 0.1 s, or about 1 s if all nodes are full."""
-MAX_CHECKS: Final = 20_000
+MAX_PLACEMENT_CHECKS: Final = 20_000
 """The work limit of one search for failover targets, in nodes and groups examined. It takes about 0.3 s at most."""
 
 
@@ -46,7 +46,7 @@ def find_groups_without_target(view: ClusterView, decision_time: DecisionTime) -
     the loss of quorum, which the status reports separately.
     """
     up = view.authority.up().keys() & view.nodes.keys()
-    if len(up) * len(view.groups) > MAX_FORECASTS:
+    if len(up) * len(view.groups) > MAX_FORECAST_SIZE:
         return search_groups_without_target(view, decision_time.wall_s)
     usual, found = predict_baseline(view, decision_time), dict[int, tuple[str, ...]]()
     for node in sorted(up):
@@ -61,7 +61,9 @@ def find_groups_without_target(view: ClusterView, decision_time: DecisionTime) -
     return GroupsWithoutTarget({node: groups for node, groups in found.items() if groups}, 0)
 
 
-def search_groups_without_target(view: ClusterView, wall_s: float, max_checks: int = MAX_CHECKS) -> GroupsWithoutTarget:
+def search_groups_without_target(
+    view: ClusterView, wall_s: float, max_checks: int = MAX_PLACEMENT_CHECKS
+) -> GroupsWithoutTarget:
     """Find groups without a failover target by an approximate search that stops after `max_checks` placement checks."""
     search = _TargetSearch(PlacementState(view, wall_s), max_checks)
     found: dict[int, list[str]] = {}
@@ -95,7 +97,7 @@ class _TargetSearch:
     def __post_init__(self) -> None:
         load = self.placement_state.occupancy.load
         self.nodes = sorted(self.placement_state.available, key=lambda node: (load(node).groups, node))
-        self.nodes += waiting_in_quarantine(self.placement_state.view, self.placement_state.wall_s)
+        self.nodes += quarantined_joining_nodes(self.placement_state.view, self.placement_state.wall_s)
 
     def has_other_target(self, group: GroupSpec, owner: int) -> bool | None:
         """Return True if another node could take the group; None if no more checks are allowed."""
@@ -123,12 +125,12 @@ class _TargetSearch:
         against = violated_constraint(self.placement_state, group, node, requirements)
         if against is None or not preempts or against.code != "lacks_capacity":
             return against is None
-        if self._lowest(node) >= group.priority:
+        if self._lowest_priority(node) >= group.priority:
             return False
         self.checks_left -= self.placement_state.occupancy.load(node).groups
         return groups_to_preempt(self.placement_state, group, node) is not None
 
-    def _lowest(self, node: int) -> int:
+    def _lowest_priority(self, node: int) -> int:
         if node not in self.lowest:
             view, minimum = self.placement_state.view, 1 << 31
             for group in self.placement_state.occupancy.load(node).hosts:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from quorate.core.explain.commits import missing_standbys
-from quorate.core.failover.decision import NewPrimary
+from quorate.core.failover.decision import PrimaryChange
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, primary_status
 from quorate.core.replication.choice import missing_reports
@@ -15,7 +15,7 @@ from quorate.model.base import Value, replace
 from quorate.model.resources.workload import Assignment, Reason
 
 
-def predicted_reports(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
+def predicted_replica_statuses(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
     """Yield the store key and predicted status of each replica, for a group that is selecting a new primary.
 
     Every intact replica on a live node reports. Synchronous standbys have all changes (decision 0202); after a clean
@@ -50,7 +50,7 @@ def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> 
     )
 
 
-def failover_delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
+def failover_delays(view: ClusterView, chosen: PrimaryChange) -> Iterator[Reason]:
     """Yield what would delay clients in a failover to the `chosen` primary: lagging replicas, or too few standbys."""
     spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
     statuses = replica_statuses(view, spec.id)

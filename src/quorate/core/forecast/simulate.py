@@ -14,16 +14,16 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.failover.batch import decide_batch, intent_after
-from quorate.core.failover.decide import decide
+from quorate.core.failover.batch import decide_batch, intent_after_decision
+from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision
-from quorate.core.forecast.replicas import failover_delays, predicted_reports
-from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
+from quorate.core.forecast.replicas import failover_delays, predicted_replica_statuses
+from quorate.core.forecast.simulate_owner import is_assignment_satisfied, simulate_assignment
 from quorate.core.membership.admission_rules import admission_obstacle
-from quorate.core.membership.quarantine import waiting_in_quarantine
+from quorate.core.membership.quarantine import quarantined_joining_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import keeps_quorum_without
-from quorate.core.view.clones import is_clone_instance, working_nodes
+from quorate.core.view.clones import healthy_instance_nodes, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
@@ -33,9 +33,9 @@ from quorate.model.cluster.membership import MemberRecord, Proof
 from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.workload import Assignment, Reason, is_as_desired, should_be_online
 
-StepKind = Literal["place", "move", "hold", "stay", "stop", "start"]
+ForecastStepKind = Literal["place", "move", "hold", "stay", "stop", "start"]
 
-MAX_ROUNDS: Final = 400
+MAX_SIMULATION_ROUNDS: Final = 400
 """The maximum number of batches of decisions. A prediction that needs more would probably never converge."""
 
 
@@ -50,7 +50,7 @@ class ForecastStep(LocalValue):
     """
 
     group: str
-    what: StepKind
+    what: ForecastStepKind
     source: int = 0
     target: int = 0
     cause: str = ""
@@ -63,7 +63,7 @@ class ForecastStep(LocalValue):
     """What would delay the clients of a replicated database, in addition to its stop and start."""
 
 
-class UnservedGroup(LocalValue):
+class BlockedGroup(LocalValue):
     """A group that should be online but is not at the end of the prediction, and what it waits for."""
 
     group: str
@@ -77,27 +77,27 @@ class Prediction(LocalValue):
     """The effects of a change, step by step. `settled` is False if the prediction did not converge."""
 
     steps: tuple[ForecastStep, ...]
-    unserved: tuple[UnservedGroup, ...]
+    unserved: tuple[BlockedGroup, ...]
     settled: bool
-    waiting: tuple[UnservedGroup, ...] = ()
+    waiting: tuple[BlockedGroup, ...] = ()
     """Groups that run as they should, but that would wait for a move because of the change."""
 
 
-class Baseline(LocalValue):
+class ForecastBaseline(LocalValue):
     """The forecast for the unchanged cluster. Several predictions from the same cluster state can share it."""
 
-    steps: frozenset[tuple[str, StepKind, int, int]]
+    steps: frozenset[tuple[str, ForecastStepKind, int, int]]
     """The events that would happen without any change, as (group, kind, source node, target node)."""
     incomplete: frozenset[str]
     """Groups that should be online now, but are not."""
 
 
-def predict_baseline(current_view: ClusterView, decision_time: DecisionTime) -> Baseline:
+def predict_baseline(current_view: ClusterView, decision_time: DecisionTime) -> ForecastBaseline:
     """Forecast the unchanged cluster, so that the effects of a change can be told apart from it."""
-    steps = _Simulation(current_view.copy_with_writes(()), decision_time).forward(leads=True).steps
-    return Baseline(
+    steps = _Simulation(current_view.copy_with_writes(()), decision_time).run(leads=True).steps
+    return ForecastBaseline(
         frozenset((step.group, step.what, step.source, step.target) for step in steps),
-        frozenset(group for group in current_view.groups if _is_incomplete(current_view, group)),
+        frozenset(group for group in current_view.groups if _is_not_fully_online(current_view, group)),
     )
 
 
@@ -108,7 +108,7 @@ def predict(
     *,
     leads: bool = True,
     leases_expire: bool = False,
-    baseline: Baseline | None = None,
+    baseline: ForecastBaseline | None = None,
 ) -> Prediction:
     """Predict the effects of a change. `changed_copy` is a copy of `current_view` that contains the change.
 
@@ -117,7 +117,7 @@ def predict(
     `predict_baseline`, if the caller already has it.
     """
     baseline = predict_baseline(current_view, decision_time) if baseline is None else baseline
-    found = _Simulation(changed_copy, decision_time).forward(leads=leads, leases_expire=leases_expire)
+    found = _Simulation(changed_copy, decision_time).run(leads=leads, leases_expire=leases_expire)
     placement_state = PlacementState(current_view, decision_time.wall_s)
     return Prediction(
         tuple(
@@ -132,14 +132,14 @@ def predict(
 
 def _waits_now(placement_state: PlacementState, group: str, decision_time: DecisionTime) -> tuple[Reason, ...]:
     known = placement_state.view.groups.get(group)
-    return decide(placement_state, known.record, decision_time).waits if known is not None else ()
+    return decide_group(placement_state, known.record, decision_time).waits if known is not None else ()
 
 
-def _is_incomplete(view: ClusterView, group: str) -> bool:
+def _is_not_fully_online(view: ClusterView, group: str) -> bool:
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
     if is_clone_instance(group) or view.groups[group].record.is_cloned:  # one working instance is enough
-        return bool(wanted) and not is_clone_instance(group) and not working_nodes(view, group)
+        return bool(wanted) and not is_clone_instance(group) and not healthy_instance_nodes(view, group)
     status = view.group_status(known.record) if known is not None and view.owner_is_up(known.record) else None
     return bool(wanted) and (status is None or not is_as_desired(wanted, intent, status))
 
@@ -155,7 +155,7 @@ class _Simulation:
         self.decided = True
         """True if the cluster had a coordinator until the end of the prediction."""
 
-    def forward(self, *, leads: bool, leases_expire: bool = False) -> Prediction:
+    def run(self, *, leads: bool, leases_expire: bool = False) -> Prediction:
         """Make the coordinator's decisions, and let the owners execute them, until nothing changes."""
         view = self.view
         due = set(view.groups)
@@ -165,7 +165,7 @@ class _Simulation:
         view.all_dirty = False
         settled = not leads
         self.decided = leads
-        for _ in range(MAX_ROUNDS if leads else 0):
+        for _ in range(MAX_SIMULATION_ROUNDS if leads else 0):
             batch = decide_batch(view, due & view.groups.keys(), self.decision_time, take=lambda *_: True)
             for group, result in batch.results.items():
                 self.waits[group] = result.waits
@@ -189,14 +189,14 @@ class _Simulation:
         if leases_expire:
             self._stop_nodes(sorted(view.authority.up()), "ended")
         unserved = tuple(
-            UnservedGroup(group, known.record.owner if known is not None else 0, self._why(group), before=False)
+            BlockedGroup(group, known.record.owner if known is not None else 0, self._wait_reasons(group), before=False)
             for group in sorted(view.groups, key=lambda group: view.groups[group].record.name.casefold())
-            if _is_incomplete(view, group)
+            if _is_not_fully_online(view, group)
             for known in [view.assignments.get(group)]
         )
         lacking = {one.group for one in unserved}
         waiting = tuple(
-            UnservedGroup(
+            BlockedGroup(
                 group, view.assignments[own[0]].record.owner if own == [group] else waits[0].node, waits, before=False
             )
             for group, waits in sorted(self.waits.items())
@@ -220,7 +220,7 @@ class _Simulation:
         """Admit the quarantined nodes that are now needed. Return True if there were any."""
         view, wall_s = self.view, self.decision_time.wall_s
         records: list[tuple[str, Value | None]] = []
-        for node in waiting_in_quarantine(view, wall_s):
+        for node in quarantined_joining_nodes(view, wall_s):
             if admission_obstacle(view, node, wall_s) is None:
                 admitted = MemberRecord(
                     node=node, state="up", incarnation=view.authority.joins[node].record.incarnation
@@ -254,7 +254,7 @@ class _Simulation:
             not self.view.authority.voters or keeps_quorum_without(self.view, frozenset())
         )
 
-    def _why(self, group: str) -> tuple[Reason, ...]:
+    def _wait_reasons(self, group: str) -> tuple[Reason, ...]:
         known = self.view.assignments.get(group)
         held = known.record.reasons if known is not None and known.record.phase == "hold" else ()
         nobody = () if self.decided else (Reason(code="no_majority"),)
@@ -265,13 +265,13 @@ class _Simulation:
     def _writes_for(self, decision: Decision) -> Iterable[tuple[str, Value | None]]:
         made = decision.assignment
         yield keys.ASSIGNMENT + made.group, None if decision.removes else made
-        intent = intent_after(self.view, decision)
+        intent = intent_after_decision(self.view, decision)
         if intent is not None:
             yield keys.INTENT_GROUP + made.group, intent
         if decision.new_primary is not None:
             yield keys.REPLICATION + decision.new_primary.resource, decision.new_primary.record
         if made.phase == "choose":
-            yield from predicted_reports(self.view, made)
+            yield from predicted_replica_statuses(self.view, made)
 
     def _add_decision_step(self, decision: Decision) -> None:
         made = decision.assignment
@@ -306,7 +306,7 @@ class _Simulation:
         decided = [step for step in self.steps if step.group == choice.group and step.what not in {"stop", "start"}]
         return choice.phase == "choose" and [(step.what, step.target) for step in decided[-1:]] == [("move", choice.to)]
 
-    def _add_step(self, made: Assignment, what: StepKind, source: int, target: int) -> None:
+    def _add_step(self, made: Assignment, what: ForecastStepKind, source: int, target: int) -> None:
         self.steps.append(ForecastStep(made.group, what, source, target, made.cause, made.reasons))
 
     # ---------------------------------------------------------------- owners
@@ -318,7 +318,7 @@ class _Simulation:
             if known is None or group not in self.view.groups or not self.view.owner_is_up(known.record):
                 continue
             assignment = known.record
-            if has_nothing_to_do(self.view, assignment):
+            if is_assignment_satisfied(self.view, assignment):
                 continue
             statuses.append((keys.status_group(assignment.owner, group), self._execute(group, assignment)))
         self._write(statuses)

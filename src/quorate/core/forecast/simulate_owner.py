@@ -12,18 +12,18 @@ from typing import Final, Literal
 
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.core.group_run.probation import proven_anywhere
+from quorate.core.group_run.probation import known_good_digests
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
-from quorate.core.group_run.run import GroupRun
-from quorate.core.group_run.withdrawal import withdrawal_of
+from quorate.core.group_run.run import GroupController
+from quorate.core.group_run.withdrawal import traffic_withdrawal_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, should_be_online
 
-MAX_ROUNDS: Final = 10_000
+MAX_OWNER_SIMULATION_STEPS: Final = 10_000
 """The maximum number of simulated steps for one group. A chain of dependencies takes one step per resource."""
 
-FINAL_STATE: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
+STATE_AFTER_TRANSITION: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
 
 
 class OwnerAction(LocalValue):
@@ -33,7 +33,7 @@ class OwnerAction(LocalValue):
     resources: tuple[str, ...]
 
 
-def has_nothing_to_do(view: ClusterView, assignment: Assignment) -> bool:
+def is_assignment_satisfied(view: ClusterView, assignment: Assignment) -> bool:
     """Return True if a group is already in its desired state, so that its owner need not be simulated.
 
     This is only a fast path: it may return False although the owner would do nothing.
@@ -62,22 +62,22 @@ def simulate_assignment(
     view: ClusterView, assignment: Assignment, wall_s: float
 ) -> tuple[GroupStatus, tuple[OwnerAction, ...]]:
     """Simulate a group's owner executing `assignment`. Return the group's final status, and the stops and starts."""
-    run = GroupRun(assignment.group)
+    run = GroupController(assignment.group)
     last_status = view.facts.get((assignment.owner, assignment.group))
     if last_status is not None and last_status.record.incarnation == assignment.incarnation:
         run.restore(last_status.record, 0.0, wall_s)
         for resource, known in last_status.record.resources.items():
             resource_run = run.resources[resource]
-            resource_run.state = FINAL_STATE.get(known.state, known.state)
+            resource_run.state = STATE_AFTER_TRANSITION.get(known.state, known.state)
             resource_run.detail, resource_run.flags = known.detail, known.flags
     members, intent = view.resources_of.get(assignment.group, {}), view.intent(assignment.group)
     paused = view.node_intent(assignment.owner).paused
     by_hand = maintenance_reason(view, assignment.group, assignment.owner, wall_s) is not None
     ignored_failures = frozenset(resources_in_maintenance(view, assignment.group, wall_s))
-    proven_digests = proven_anywhere(view, assignment.group)
+    proven_digests = known_good_digests(view, assignment.group)
     reports = last_status.record.resources.values() if last_status is not None else ()
     withdrawal = (
-        withdrawal_of(view, assignment) if any(one.withdrawn for one in reports) else None
+        traffic_withdrawal_of(view, assignment) if any(one.withdrawn for one in reports) else None
     )  # new starts succeed
 
     def step(clock: float) -> tuple[tuple[Command, ...], GroupStatus, float | None]:
@@ -98,7 +98,7 @@ def simulate_assignment(
     done: list[OwnerAction] = []
     clock = 0.0
     commands, status, _due = step(clock)
-    for _ in range(MAX_ROUNDS):
+    for _ in range(MAX_OWNER_SIMULATION_STEPS):
         actions = [one for command in commands if (one := _simulate_host(run, command)) is not None]
         for one in actions:
             if done and done[-1].what == one.what:
@@ -115,7 +115,7 @@ def simulate_assignment(
     return replace(status, intent=known_intent.revision if known_intent is not None else 0), tuple(done)
 
 
-def _simulate_host(run: GroupRun, command: Command) -> OwnerAction | None:
+def _simulate_host(run: GroupController, command: Command) -> OwnerAction | None:
     match command:
         case BringOnline(spec=spec):
             run.record_state(spec.id, "online", "")

@@ -17,14 +17,14 @@ LIVE_MIGRATION_PROPERTY: Final = "migrate_to"
 """The property that marks live migration. The downtime of such a resource does not follow from its last stop."""
 
 
-class Durations(LocalValue):
+class StartStopDurations(LocalValue):
     """How long the last start and the last stop of a resource took, in milliseconds; 0 if unknown."""
 
     start_ms: int
     stop_ms: int
 
 
-def last_durations(view: ClusterView, group: str) -> dict[str, Durations]:
+def last_durations(view: ClusterView, group: str) -> dict[str, StartStopDurations]:
     """Return the durations that the last owner of each resource of the group has reported."""
     found: dict[str, ResourceStatus] = {}
     for _, report in view.group_statuses(group):
@@ -36,15 +36,15 @@ def last_durations(view: ClusterView, group: str) -> dict[str, Durations]:
                 found[resource] = reported
     members = view.resources_of.get(group, {})
     return {
-        resource: Durations(status.start_ms, status.stop_ms)
+        resource: StartStopDurations(status.start_ms, status.stop_ms)
         for resource, status in found.items()
         if resource in members
     }
 
 
-def interruption_ms(
+def estimate_downtime_ms(
     members: Mapping[str, ResourceSpec],
-    durations: Mapping[str, Durations],
+    durations: Mapping[str, StartStopDurations],
     stopped: Sequence[str],
     started: Sequence[str],
 ) -> int:
@@ -56,7 +56,7 @@ def interruption_ms(
         return 0
     if any(LIVE_MIGRATION_PROPERTY in members[resource].properties for resource in stopped):
         return 0
-    earlier = {resource: _earlier(members[resource]) for resource in (*stopped, *started)}
+    earlier = {resource: _predecessors(members[resource]) for resource in (*stopped, *started)}
     later: dict[str, set[str]] = {}
     for resource in stopped:
         for provider in earlier[resource]:
@@ -65,14 +65,14 @@ def interruption_ms(
     starts = [(resource, durations[resource].start_ms) for resource in started]
     if not all(each_ms for _, each_ms in (*stops, *starts)):
         return 0
-    return _longest_ms(stops, later) + _longest_ms(starts, earlier)
+    return _critical_path_ms(stops, later) + _critical_path_ms(starts, earlier)
 
 
-def _earlier(spec: ResourceSpec) -> set[str]:
+def _predecessors(spec: ResourceSpec) -> set[str]:
     return {*spec.starts_after, *(provider for part in spec.depends_on for provider in part)}
 
 
-def _longest_ms(steps: Iterable[tuple[str, int]], waits_for: Mapping[str, set[str]]) -> int:
+def _critical_path_ms(steps: Iterable[tuple[str, int]], waits_for: Mapping[str, set[str]]) -> int:
     ends_ms: dict[str, int] = {}
     for resource, each_ms in steps:
         ends_ms[resource] = each_ms + max((ends_ms.get(other, 0) for other in waits_for.get(resource, ())), default=0)

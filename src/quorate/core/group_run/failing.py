@@ -9,7 +9,7 @@ from typing import Final
 from quorate.core.group_run import restart_policy
 from quorate.core.group_run.commands import Command, ForceOffline
 from quorate.core.group_run.order import ResourceOrder
-from quorate.core.group_run.resource_run import ResourceRun
+from quorate.core.group_run.resource_run import ResourceTracker
 from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
 from quorate.model.text.formatting import pluralize
 
@@ -17,11 +17,11 @@ EMBEDDED_FAILURE_WINDOW_S: Final = 3600.0
 """If something inside a resource fails twice within this many seconds, the resource gets no restart."""
 
 
-def terminate_failed(
+def terminate_failed_resources(
     now: float,
     number: int,
     members: Mapping[str, ResourceSpec],
-    runs: Mapping[str, ResourceRun],
+    runs: Mapping[str, ResourceTracker],
     wanted: Mapping[str, bool],
     intent: GroupIntent,
     ignored_failures: frozenset[str],
@@ -53,7 +53,7 @@ def terminate_failed(
     return found
 
 
-def _suspend_check(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool) -> None:
+def _suspend_check(spec: ResourceSpec, run: ResourceTracker, now: float, *, on: bool) -> None:
     """Ignore the health check while `on` is True, and until it has run again, because its last result may be stale."""
     if on and spec.health_check:
         run.check_counts_at = math.inf
@@ -61,7 +61,7 @@ def _suspend_check(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool
         run.check_counts_at = now + (spec.health_check_interval_ms + 2 * spec.health_check_timeout_ms) / 1000
 
 
-def _fail_by_check(spec: ResourceSpec, run: ResourceRun, now: float) -> None:
+def _fail_by_check(spec: ResourceSpec, run: ResourceTracker, now: float) -> None:
     """Mark a resource failed if its health check fails, unless the check never passed and may be misconfigured."""
     check = run.check
     if check is None or check.state != "failed" or not run.check_is_proven:
@@ -73,7 +73,7 @@ def _fail_by_check(spec: ResourceSpec, run: ResourceRun, now: float) -> None:
         run.fail(f"the health check {spec.health_check} failed{times}: {check.problem}")
         return
     allowed_s = spec.health_check_start_ms / 1000
-    run.counts = restart_policy.exclude_time(run.counts, allowed_s, now)
+    run.counts = restart_policy.shift_restart_times(run.counts, allowed_s, now)
     run.fail(
         f"the health check {spec.health_check} did not pass within {allowed_s:g} s after the start "
         f"(health_check_start_ms): {check.problem}"
@@ -86,7 +86,7 @@ def _recovers(spec: ResourceSpec) -> bool:
 
 def failover_reason(
     members: Mapping[str, ResourceSpec],
-    runs: Mapping[str, ResourceRun],
+    runs: Mapping[str, ResourceTracker],
     wanted: Mapping[str, bool],
     resource_order: ResourceOrder,
     *,
@@ -118,7 +118,11 @@ def failover_reason(
 
 
 def _may_try_other_nodes(
-    members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], run: ResourceRun, *, is_first_start: bool
+    members: Mapping[str, ResourceSpec],
+    runs: Mapping[str, ResourceTracker],
+    run: ResourceTracker,
+    *,
+    is_first_start: bool,
 ) -> bool:
     """Return True if a resource that was never online with its current settings may cause a failover.
 

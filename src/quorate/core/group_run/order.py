@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from quorate.core.group_run.resource_run import ResourceRun
+from quorate.core.group_run.resource_run import ResourceTracker
 from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, ResourceSpec
 
 
@@ -19,7 +19,7 @@ class ResourceOrder:
     def __init__(
         self,
         members: Mapping[str, ResourceSpec],
-        runs: Mapping[str, ResourceRun],
+        runs: Mapping[str, ResourceTracker],
         wanted: Mapping[str, bool],
         *,
         paused: bool,

@@ -11,7 +11,7 @@ from quorate.model.resources.probation import digest_of, is_proven
 from quorate.model.resources.workload import ResourceSpec
 
 
-def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
+def known_good_digests(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
     """Return, by resource, the digests of the specs that have been online and of health checks that passed.
 
     The result comes from the statuses that any node has ever reported for the group.
@@ -27,11 +27,11 @@ def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
     return found
 
 
-def on_probation(view: ClusterView, resource: ResourceSpec) -> bool:
+def is_on_probation(view: ClusterView, resource: ResourceSpec) -> bool:
     """Return True if the resource has never been online with its current spec."""
     digest, assignment = digest_of(resource), view.assignments.get(resource.group)
     owner = view.facts.get((assignment.record.owner, resource.group)) if assignment is not None else None
     own = owner.record.resources.get(resource.id) if owner is not None else None
     if own is not None and is_proven(digest, own.proven_digests):
         return False  # the usual case, in which the statuses of other nodes are not needed
-    return not is_proven(digest, proven_anywhere(view, resource.group).get(resource.id, ()))
+    return not is_proven(digest, known_good_digests(view, resource.group).get(resource.id, ()))

@@ -23,7 +23,7 @@ _CHECK_SEPARATOR = "-"
 """Occurs only in the id of a passed health check, never in the digest of a spec."""
 
 
-class ResourceRun(MutableState):
+class ResourceTracker(MutableState):
     """The state of one resource on its owner."""
 
     state: ResourceState = "offline"
@@ -95,7 +95,7 @@ class ResourceRun(MutableState):
             self.failed_while_proven |= self.starting_digest in self.proven_digests
         if state == "online":
             self.failed_while_proven = False
-            self.counts = restart_policy.after_online(self.counts)
+            self.counts = restart_policy.counts_after_online(self.counts)
         self.changed = self.changed or state != self.state
         self.state, self.detail, self.requested_state, self.known = state, detail, "", True
 
@@ -120,7 +120,9 @@ class ResourceRun(MutableState):
         if shown and shown not in self.proven_digests:
             self.proven_digests = (shown, *self.proven_digests)[:DIGESTS_KEPT]
 
-    def prove_check(self, spec: ResourceSpec, group_digest: str, proven_anywhere: frozenset[str], now: float) -> None:
+    def record_check_pass(
+        self, spec: ResourceSpec, group_digest: str, proven_anywhere: frozenset[str], now: float
+    ) -> None:
         """Record whether the health check has passed with the group configuration `group_digest`.
 
         A check can query any resource of its group, for example a virtual IP. So it must pass again if one has changed.
@@ -167,7 +169,7 @@ class ResourceRun(MutableState):
         """True if the resource has never been online with the spec in use, so a failed stop must not fence the node."""
         return (self.starting_digest or self.digest) not in self.proven_digests
 
-    def count_as_offline(self) -> None:
+    def reset_to_offline(self) -> None:
         """Reset a failed resource to offline, because it should be offline or may start again."""
         if self.state in FAILED_STATES:
             self.state, self.changed = "offline", True
@@ -185,7 +187,7 @@ class ResourceRun(MutableState):
 
     def clear_counts(self) -> None:
         """Clear the fail and restart counts, after a change of owner or a start request (behaviours 03 §7.3)."""
-        self.count_as_offline()
+        self.reset_to_offline()
         self.counts, self.failures = RestartCounts(), 0
 
     def restore(self, known: ResourceStatus, now: float, wall_s: float) -> None:

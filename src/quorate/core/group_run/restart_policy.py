@@ -21,20 +21,20 @@ from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import ResourceSpec
 
 NoRestartReason = Literal["", "exhausted", "paused", "cannot"]
-Failure = Literal["failed", "cannot_here", "cannot_anywhere"]
+FailedState = Literal["failed", "cannot_here", "cannot_anywhere"]
 
-SECOND_DELAY_MS: Final = 500.0
+SECOND_RESTART_DELAY_MS: Final = 500.0
 """The delay before a resource's second restart, if the first restart was immediate.
 
 One restart often fixes a crash, but a database that needs time must not use up its restarts within a second."""
-FIRST_RETRY_S: Final = 30.0
+FIRST_RETRY_DELAY_S: Final = 30.0
 """The delay before the first retry of a failed resource that has used up its restarts."""
 BACKOFF_RESET_S: Final = 600.0
 """The retry backoff is reset once a resource has worked for this long."""
-MAX_TRANSIENT: Final = 20
-TRANSIENT_PERIOD_S: Final = 900.0
+MAX_TRANSIENT_FAILURES: Final = 20
+TRANSIENT_FAILURE_WINDOW_S: Final = 900.0
 """Window for transient failures. Beyond the maximum, they are ordinary ones: the node may be the cause."""
-RESTARTS_KEPT: Final = 10_000
+MAX_RECORDED_RESTARTS: Final = 10_000
 """The maximum number of restart times that are stored. A higher restart threshold is never reached."""
 
 
@@ -55,7 +55,13 @@ class RestartCounts(LocalValue):
 
 
 def update_counts(
-    counts: RestartCounts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool, is_transient: bool = False
+    counts: RestartCounts,
+    spec: ResourceSpec,
+    failure: FailedState,
+    now: float,
+    *,
+    paused: bool,
+    is_transient: bool = False,
 ) -> RestartCounts:
     """Apply the restart policy to a failed resource: return its counters with the next restart or retry time."""
     if counts.no_restart_reason == "paused" and not paused:
@@ -76,8 +82,8 @@ def update_counts(
     if counts.no_restart_reason:
         return _decide_late_retry(counts, spec, now, paused=paused)
     if is_transient and spec.restart_action and spec.restart_threshold and not paused:
-        recent = tuple(at for at in counts.transient if now - at < TRANSIENT_PERIOD_S)
-        if len(recent) < MAX_TRANSIENT:
+        recent = tuple(at for at in counts.transient if now - at < TRANSIENT_FAILURE_WINDOW_S)
+        if len(recent) < MAX_TRANSIENT_FAILURES:
             return replace(counts, restart_at=now + restart_delay_s(spec, 0), transient=(*recent, now))
     return _after_new_failure(counts, spec, now, paused=paused)
 
@@ -92,7 +98,7 @@ def _after_new_failure(counts: RestartCounts, spec: ResourceSpec, now: float, *,
         return replace(counts, no_restart_reason="paused")
     if len(restarts) < spec.restart_threshold:
         again = now + restart_delay_s(spec, len(restarts))
-        return replace(counts, restarts=(*restarts, now)[-RESTARTS_KEPT:], restart_at=again)
+        return replace(counts, restarts=(*restarts, now)[-MAX_RECORDED_RESTARTS:], restart_at=again)
     return _decide_late_retry(replace(counts, no_restart_reason="exhausted"), spec, now, paused=False)
 
 
@@ -107,7 +113,7 @@ def _decide_late_retry(counts: RestartCounts, spec: ResourceSpec, now: float, *,
 
 def retry_backoff_s(spec: ResourceSpec, before: int) -> float:
     """Return the delay in seconds before the next retry of a resource without restarts, after `before` retries."""
-    return min(FIRST_RETRY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
+    return min(FIRST_RETRY_DELAY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
 
 
 def restart_delay_s(spec: ResourceSpec, before: int) -> float:
@@ -115,7 +121,7 @@ def restart_delay_s(spec: ResourceSpec, before: int) -> float:
     delay_ms = float(spec.restart_delay_ms)
     max_ms = max(delay_ms, spec.restart_delay_limit_ms)
     if not delay_ms and before:
-        delay_ms, before = min(SECOND_DELAY_MS, max_ms), before - 1
+        delay_ms, before = min(SECOND_RESTART_DELAY_MS, max_ms), before - 1
     for _ in range(before if spec.restart_backoff_factor > 1 else 0):
         delay_ms *= spec.restart_backoff_factor
         if delay_ms >= max_ms:
@@ -123,12 +129,12 @@ def restart_delay_s(spec: ResourceSpec, before: int) -> float:
     return delay_ms / 1000
 
 
-def after_start(counts: RestartCounts, now: float) -> RestartCounts:
+def counts_after_restart(counts: RestartCounts, now: float) -> RestartCounts:
     """Return the restart counters, updated for a restart or retry that was just requested."""
     return replace(counts, restart_at=None, started_at=now)
 
 
-def exclude_time(counts: RestartCounts, waited_s: float, now: float) -> RestartCounts:
+def shift_restart_times(counts: RestartCounts, waited_s: float, now: float) -> RestartCounts:
     """Return the restart counters with all restart times shifted forward by `waited_s`.
 
     If the time spent waiting for a start counted, the restarts of a slow resource would drop out of the restart period
@@ -137,14 +143,14 @@ def exclude_time(counts: RestartCounts, waited_s: float, now: float) -> RestartC
     return replace(counts, restarts=tuple(min(at + waited_s, now) for at in counts.restarts))
 
 
-def after_online(counts: RestartCounts) -> RestartCounts:
+def counts_after_online(counts: RestartCounts) -> RestartCounts:
     """Return the restart counters for a resource that came online: nothing is scheduled, the history is kept."""
     return RestartCounts(
         restarts=counts.restarts, retries=counts.retries, started_at=counts.started_at, transient=counts.transient
     )
 
 
-def requires_failover(counts: RestartCounts, spec: ResourceSpec, failure: Failure) -> bool:
+def requires_failover(counts: RestartCounts, spec: ResourceSpec, failure: FailedState) -> bool:
     """Return True if the resource cannot run on this node, or has no restart left and is set to fail over."""
     if failure == "cannot_here":
         return True

@@ -13,11 +13,11 @@ from typing import assert_never
 
 from quorate.core.group_run import restart_policy
 from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.core.group_run.durations import Durations
-from quorate.core.group_run.failing import failover_reason, terminate_failed
+from quorate.core.group_run.durations import StartStopDurations
+from quorate.core.group_run.failing import failover_reason, terminate_failed_resources
 from quorate.core.group_run.order import ResourceOrder
-from quorate.core.group_run.resource_run import ResourceRun
-from quorate.core.group_run.withdrawal import Withdrawal
+from quorate.core.group_run.resource_run import ResourceTracker
+from quorate.core.group_run.withdrawal import TrafficWithdrawal
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import replace
 from quorate.model.resources.probation import group_digest_of
@@ -36,12 +36,12 @@ from quorate.model.resources.workload import (
 )
 
 
-class GroupRun:
+class GroupController:
     """Reconciles one group's resources with their desired states, on the node that owns the group."""
 
     def __init__(self, group: str) -> None:
         self.group = group
-        self.resources: dict[str, ResourceRun] = {}
+        self.resources: dict[str, ResourceTracker] = {}
         self.reset_due_at: float | None = None
         """When a disk of the group will have hung for long enough to reset the node; None if no disk hangs."""
         self._number = 0
@@ -59,17 +59,17 @@ class GroupRun:
         """Restore the group's state from its last stored status, after a daemon restart."""
         self._number, self._cleared = status.number, status.clear_failures
         for resource, known in status.resources.items():
-            self.resources.setdefault(resource, ResourceRun()).restore(known, now, wall_s)
+            self.resources.setdefault(resource, ResourceTracker()).restore(known, now, wall_s)
 
-    def inherit_durations(self, durations: Mapping[str, Durations]) -> None:
+    def inherit_durations(self, durations: Mapping[str, StartStopDurations]) -> None:
         """Inherit the start and stop durations that previous owners have measured."""
         for resource, known in durations.items():
-            run = self.resources.setdefault(resource, ResourceRun())
+            run = self.resources.setdefault(resource, ResourceTracker())
             run.start_ms, run.stop_ms = known.start_ms, known.stop_ms
 
     def record_state(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
         """Record the state of a resource that its host reported."""
-        self.resources.setdefault(resource, ResourceRun()).set_state(state, detail, flags)
+        self.resources.setdefault(resource, ResourceTracker()).set_state(state, detail, flags)
 
     def contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to the host of these resources was lost.
@@ -141,7 +141,7 @@ class GroupRun:
         unknown: frozenset[str] = frozenset(),
         promotions: Mapping[str, Promotion | None] = MappingProxyType({}),
         proven_anywhere: Mapping[str, frozenset[str]] = MappingProxyType({}),
-        withdrawal: Withdrawal | None = None,
+        withdrawal: TrafficWithdrawal | None = None,
         wall_s: float = 0.0,
     ) -> tuple[tuple[Command, ...], GroupStatus, float | None]:
         """Reconcile the group once. Return the commands for the resource hosts, its status, and the next deadline.
@@ -162,18 +162,20 @@ class GroupRun:
         self._apply_assignment(assignment, members, intent, unknown)
         for resource, spec in members.items():
             self.resources[resource].update_spec(spec, proven_anywhere.get(resource, frozenset()))
-        self._prove_checks(now, members, intent, proven_anywhere)
+        self._record_check_passes(now, members, intent, proven_anywhere)
         stopping = assignment.phase != "run"
         restarting = self._stopping_for_restart(assignment.number, intent)
         wanted = {r: not (stopping or r in restarting) and should_be_online(one, intent) for r, one in members.items()}
-        wanted |= self._withdraw(None if in_maintenance else withdrawal, members, wanted, maintained)
+        wanted |= self._apply_withdrawal(None if in_maintenance else withdrawal, members, wanted, maintained)
         due = self._apply_policy(now, members, wanted, paused=paused)
         resource_order = ResourceOrder(members, self.resources, wanted, paused=paused)
         for resource, run in self.resources.items():
             run.is_spare = resource_order.is_spare(resource)
-        self._note_first_start(members, wanted)
+        self._update_first_start(members, wanted)
         ignored_failures = frozenset(members) if in_maintenance else maintained
-        commands = terminate_failed(now, assignment.number, members, self.resources, wanted, intent, ignored_failures)
+        commands = terminate_failed_resources(
+            now, assignment.number, members, self.resources, wanted, intent, ignored_failures
+        )
         for run in self.resources.values():
             due += [at for at in (run.check_counts_at, run.check_is_current_at) if now < at < math.inf]
         for resource, spec in members.items():
@@ -187,7 +189,7 @@ class GroupRun:
                 may_stay = starts or (
                     wanted[resource] and (in_maintenance or resource_order.dependencies_are_met(spec))
                 )
-                command = self._next(
+                command = self._next_command(
                     spec,
                     run,
                     assignment,
@@ -204,7 +206,7 @@ class GroupRun:
                 run.requested_state = "offline"
                 commands.append(ForceOffline(resource, assignment.number))
         commands = [_with_promotion(command, promotions) for command in commands]
-        self._note_times(commands, now)
+        self._record_command_times(commands, now)
         why_leave = failover_reason(
             members, self.resources, wanted, resource_order, is_first_start=self._is_first_start
         )
@@ -227,9 +229,9 @@ class GroupRun:
             return replace(spec, stop_failure_action="end")
         return spec
 
-    def _withdraw(
+    def _apply_withdrawal(
         self,
-        withdrawal: Withdrawal | None,
+        withdrawal: TrafficWithdrawal | None,
         members: Mapping[str, ResourceSpec],
         wanted: Mapping[str, bool],
         maintained: frozenset[str],
@@ -251,7 +253,7 @@ class GroupRun:
                     found.add(resource)
         return found
 
-    def _prove_checks(
+    def _record_check_passes(
         self,
         now: float,
         members: Mapping[str, ResourceSpec],
@@ -262,9 +264,9 @@ class GroupRun:
             wanted = (r for r, spec in members.items() if should_be_online(spec, intent))
             digest = group_digest_of({r: self.resources[r].effective_digest for r in wanted})
             for spec in checked:
-                self.resources[spec.id].prove_check(spec, digest, proven_anywhere.get(spec.id, frozenset()), now)
+                self.resources[spec.id].record_check_pass(spec, digest, proven_anywhere.get(spec.id, frozenset()), now)
 
-    def _note_times(self, commands: Iterable[Command], now: float) -> None:
+    def _record_command_times(self, commands: Iterable[Command], now: float) -> None:
         for command in commands:
             match command:
                 case BringOnline(spec=spec):
@@ -300,14 +302,14 @@ class GroupRun:
         for run in self.resources.values() if must_clear_counts else ():
             run.clear_counts()
         for resource in members:
-            run = self.resources.setdefault(resource, ResourceRun())
+            run = self.resources.setdefault(resource, ResourceTracker())
             # if the resource does not count as stopped, another host has the resource and has reported it
             if resource in unknown and run.state in STOPPED_STATES:
                 run.known = False
         for resource in [r for r, run in self.resources.items() if r not in members and run.state in STOPPED_STATES]:
             del self.resources[resource]
 
-    def _note_first_start(self, members: Mapping[str, ResourceSpec], wanted: Mapping[str, bool]) -> None:
+    def _update_first_start(self, members: Mapping[str, ResourceSpec], wanted: Mapping[str, bool]) -> None:
         needed = [self.resources[r] for r, spec in members.items() if wanted[r] and spec.critical]
         if not any(wanted.values()):
             self._is_first_start = True
@@ -324,7 +326,7 @@ class GroupRun:
             if not run.known or run.requested_state or run.state not in FAILED_STATES:
                 continue
             if not wanted[resource]:
-                run.count_as_offline()  # the host has already terminated the failed resource (ST-04)
+                run.reset_to_offline()  # the host has already terminated the failed resource (ST-04)
                 continue
             assert run.state in ("failed", "cannot_here", "cannot_anywhere")
             run.counts = restart_policy.update_counts(
@@ -335,8 +337,15 @@ class GroupRun:
             due += [at for at in (run.counts.restart_at, run.counts.retry_at) if at is not None and at > now]
         return due
 
-    def _next(
-        self, spec: ResourceSpec, run: ResourceRun, assignment: Assignment, now: float, *, ready: bool, must_stop: bool
+    def _next_command(
+        self,
+        spec: ResourceSpec,
+        run: ResourceTracker,
+        assignment: Assignment,
+        now: float,
+        *,
+        ready: bool,
+        must_stop: bool,
     ) -> Command | None:
         match run.state:
             case "offline" if ready:
@@ -346,7 +355,7 @@ class GroupRun:
             case "failed" | "cannot_here" | "cannot_anywhere" if ready:
                 run.requested_state, run.counts, run.starting_digest = (
                     "online",
-                    restart_policy.after_start(run.counts, now),
+                    restart_policy.counts_after_restart(run.counts, now),
                     run.digest,
                 )
                 return BringOnline(self.spec_for_host(spec), assignment.number, is_restart=True)
@@ -368,5 +377,5 @@ def _with_promotion(command: Command, promotions: Mapping[str, Promotion | None]
     return command
 
 
-def _due(run: ResourceRun, now: float) -> bool:
+def _due(run: ResourceTracker, now: float) -> bool:
     return run.counts.restart_at is not None and now >= run.counts.restart_at

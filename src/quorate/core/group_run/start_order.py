@@ -13,11 +13,11 @@ from __future__ import annotations
 from collections import Counter
 from functools import cached_property
 
-from quorate.core.eligibility.unit_control import uncontrolled_unit, units_of
+from quorate.core.eligibility.unit_control import uncontrolled_unit_reason, units_of
 from quorate.core.group_run.unmanaged import unmanaged_obstacle
 from quorate.core.view.clones import instance_obstacle
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.decision_time import DecisionTime, FutureTimes
+from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import (
@@ -42,7 +42,7 @@ class StartWait(LocalValue):
 class StartOrder:
     """Evaluates the start order of groups for one cluster state, and caches the values that they share."""
 
-    def __init__(self, view: ClusterView, wall_s: float, future_times: FutureTimes | None = None) -> None:
+    def __init__(self, view: ClusterView, wall_s: float, future_times: FutureTimestampTracker | None = None) -> None:
         self.view = view
         self.wall_s = wall_s
         self._as_past = DecisionTime(wall_s, future_times=future_times).clamp_to_past
@@ -61,7 +61,7 @@ class StartOrder:
         if (unmanaged := unmanaged_obstacle(self.view, now.owner, members)) is not None:
             return StartWait(unmanaged)
         units = units_of(members)
-        if units and (uncontrolled := uncontrolled_unit(self.view, now, units)) is not None:
+        if units and (uncontrolled := uncontrolled_unit_reason(self.view, now, units)) is not None:
             return StartWait(uncontrolled)
         if not intent.ignore_start_order and (lacking := instance_obstacle(self.view, group, now.owner)) is not None:
             return StartWait(lacking)
@@ -78,7 +78,7 @@ class StartOrder:
             waits = self._priority_wait(group, assigned_s)
         limit = self._cluster.start_limit
         if waits is None and limit:
-            busy = starting_here if starting_here is not None else self._starting_on[now.owner]
+            busy = starting_here if starting_here is not None else self._starting_count_by_node[now.owner]
             if busy >= limit:
                 waits = StartWait(Reason(code="start_limit", node=now.owner, detail=str(limit)))
         return waits
@@ -141,7 +141,7 @@ class StartOrder:
     def _set_ready_s(self, one: GroupSetSpec, never_s: float) -> float:
         """Return when the group set is ready. `startup_setting` 3 and 4 behave like 2 (behaviours 03 §13)."""
         groups = [group for group in one.groups if group in self.view.groups]
-        times = sorted(self._begun_s(group, never_s, is_online=one.startup_setting != 1) for group in groups)
+        times = sorted(self._started_at_s(group, never_s, is_online=one.startup_setting != 1) for group in groups)
         required_count = self.required_count(one, len(groups))
         if not required_count:
             return 0.0
@@ -155,9 +155,9 @@ class StartOrder:
             return size
         return size // 2 + 1 if one.startup_count == 0 and size else one.startup_count
 
-    def _begun_s(self, group: str, never_s: float, *, is_online: bool) -> float:
+    def _started_at_s(self, group: str, never_s: float, *, is_online: bool) -> float:
         if instances := self.view.instances.get(group):
-            return min(self._begun_s(instance, never_s, is_online=is_online) for instance in instances.values())
+            return min(self._started_at_s(instance, never_s, is_online=is_online) for instance in instances.values())
         known, intent = self.view.assignments.get(group), self.view.intent(group)
         if known is None or known.record.phase != "run" or not wants_online(intent):
             return never_s
@@ -185,9 +185,9 @@ class StartOrder:
         if len(priorities) < 2:
             return -1
         found = (self.view.groups[g].record for g in self.view.assignments if g in self.view.groups)
-        return max((spec.priority for spec in found if self._starting(spec)), default=-1)
+        return max((spec.priority for spec in found if self._is_starting_automatically(spec)), default=-1)
 
-    def _starting(self, group: GroupSpec) -> bool:
+    def _is_starting_automatically(self, group: GroupSpec) -> bool:
         now, intent = self.view.assignments[group.id].record, self.view.intent(group.id)
         if group.is_core:
             return False  # no group waits for the cluster's virtual IP
@@ -204,7 +204,7 @@ class StartOrder:
         return bool(self.view.resources_of.get(group.id)) and self._provider_wait(group, assigned_s) is None
 
     @cached_property
-    def _starting_on(self) -> Counter[int]:
+    def _starting_count_by_node(self) -> Counter[int]:
         counts: Counter[int] = Counter()
         for known in self.view.assignments.values():
             status = self.view.group_status(known.record)

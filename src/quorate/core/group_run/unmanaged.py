@@ -12,15 +12,15 @@ from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus
 from quorate.model.resources.workload import STOPPED_STATES, Reason, ResourceSpec, should_be_online
 
-FIRST_RELEASE: Final = 4
+MIN_REPORTING_RELEASE: Final = 4
 """The first release whose nodes report servers that were started outside the cluster."""
 
-Action = Literal["own", "undecided", "report", "stop"]
-LeaseState = Literal["valid", "awaited", "missing"]
+VmAction = Literal["own", "undecided", "report", "stop"]
+LeaseValidity = Literal["valid", "awaited", "missing"]
 """State of this node's lease; `awaited` means that the daemon has just started and expects one soon."""
 
 
-def servers_report(view: ClusterView, node: int) -> ServersStatus:
+def unmanaged_servers_status(view: ClusterView, node: int) -> ServersStatus:
     """Return a node's current report of servers that run outside the cluster; an empty one if it is stale."""
     known, member = view.servers.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
@@ -37,10 +37,10 @@ def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[Resource
         # The owner of a virtual machine handles it as `already_running_action` says.
         nodes = view.authority.up().keys() - {owner} if is_machine else _reporting(view, spec.id)
         for node in sorted(nodes):
-            report, software = servers_report(view, node), view.software.get(node)
+            report, software = unmanaged_servers_status(view, node), view.software.get(node)
             if (found := report.running.get(spec.id)) is not None and found.is_rival:
                 return Reason(code="runs_unmanaged", node=node, subject=spec.name, detail=found.what)
-            can_report = software is not None and software.record.release >= FIRST_RELEASE
+            can_report = software is not None and software.record.release >= MIN_REPORTING_RELEASE
             if is_machine and can_report and report.guarded.get(spec.id) != spec.properties.get("domain"):
                 return Reason(code="machine_not_checked", node=node, subject=spec.name)
     return None
@@ -51,8 +51,8 @@ def _reporting(view: ClusterView, resource: str) -> set[int]:
 
 
 def vm_action(
-    view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseState, is_guarded: bool
-) -> Action:
+    view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseValidity, is_guarded: bool
+) -> VmAction:
     """Decide whether a VM found running on `node` is the cluster's, or must be reported or stopped.
 
     A VM that ran before the node began to guard it may be the only instance. So it is stopped only if the node has no

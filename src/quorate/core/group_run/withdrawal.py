@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.core.eligibility.checks import checks_fixed_by_move, is_confirmed
-from quorate.core.group_run.resource_run import ResourceRun
-from quorate.core.view.clones import is_clone_instance, working_nodes
+from quorate.core.eligibility.checks import checks_fixed_by_move, has_passed_since_failure
+from quorate.core.group_run.resource_run import ResourceTracker
+from quorate.core.view.clones import healthy_instance_nodes, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_id, stored_id
@@ -21,7 +21,7 @@ INGRESS_TYPES: Final = frozenset({"ip_address", "probe_port"})
 """The resource types that attract traffic. In a clone instance, every address is routed."""
 
 
-class Withdrawal(LocalValue):
+class TrafficWithdrawal(LocalValue):
     """Describes how a clone instance stops attracting traffic if it is unhealthy and another can take over."""
 
     entries: frozenset[str]
@@ -30,16 +30,16 @@ class Withdrawal(LocalValue):
     """The check that has failed on this node, and that passes on the node of a working instance."""
 
     def reasons(
-        self, members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], wanted: Mapping[str, bool]
+        self, members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceTracker], wanted: Mapping[str, bool]
     ) -> dict[str, Reason]:
         """Return the ingress resources to take offline because this clone instance is unhealthy, with reasons."""
-        needing = self._needing(members)
+        needing = self._ingress_and_dependents(members)
         servers = (spec for own, spec in members.items() if own not in needing and wanted[own] and spec.critical)
         broken = (Reason(code="server_not_ready", subject=spec.name) for spec in servers if not _works(runs[spec.id]))
         why = self.node_check or next(broken, None)
         return {own: why for own in self.entries if why is not None and wanted[own]}
 
-    def _needing(self, members: Mapping[str, ResourceSpec]) -> set[str]:
+    def _ingress_and_dependents(self, members: Mapping[str, ResourceSpec]) -> set[str]:
         addresses = [str(one) for own in self.entries if (one := members[own].properties.get("address"))]
         found = set(self.entries)
         while more := {
@@ -51,7 +51,7 @@ class Withdrawal(LocalValue):
         return found | {own for own, spec in members.items() if any(one in spec.health_check for one in addresses)}
 
 
-def _works(run: ResourceRun) -> bool:
+def _works(run: ResourceTracker) -> bool:
     check = run.flags.check
     has_passed = not run.check_is_proven or (check is not None and check.has_passed)
     if not run.known and run.state == "offline":
@@ -65,27 +65,27 @@ def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
     return frozenset(own for own, spec in members.items() if spec.type in INGRESS_TYPES)
 
 
-def withdrawal_of(view: ClusterView, assignment: Assignment) -> Withdrawal | None:
+def traffic_withdrawal_of(view: ClusterView, assignment: Assignment) -> TrafficWithdrawal | None:
     """Return how a clone instance can hand off its traffic; None unless another healthy instance can take it."""
     if not (entries := ingress_resources(view, assignment.group)):
         return None
     group, status = view.groups[assignment.group].record, view.group_status(assignment)
     others = [
         node
-        for node in working_nodes(view, stored_id(group.id))
-        if node != assignment.owner and _attracts(view, group.id, node)
+        for node in healthy_instance_nodes(view, stored_id(group.id))
+        if node != assignment.owner and _ingress_is_online(view, group.id, node)
     ]
     has_withdrawn = status is not None and any(one.awaits_node_check for one in status.resources.values())
     found = (
         gain
         for other in others
         for gain in checks_fixed_by_move(view, group, assignment.owner, other, recovering=has_withdrawn)
-        if has_withdrawn or is_confirmed(view, gain, other)
+        if has_withdrawn or has_passed_since_failure(view, gain, other)
     )
-    return Withdrawal(entries, next(found, None)) if others else None
+    return TrafficWithdrawal(entries, next(found, None)) if others else None
 
 
-def _attracts(view: ClusterView, group: str, node: int) -> bool:
+def _ingress_is_online(view: ClusterView, group: str, node: int) -> bool:
     instance = instance_id(stored_id(group), node)
     statuses, members = view.facts[node, instance].record.resources, view.resources_of[instance]
     wanted = (own for own in ingress_resources(view, instance) if should_be_online(members[own], view.intent(instance)))

@@ -1,7 +1,7 @@
 """Decide when the next scheduled backup is due, and report problems with scheduled backups (decision 0074).
 
 The backup status is in the store, so a new coordinator continues where the previous one stopped. A failed backup is
-retried after `RETRY_S` seconds, or after the interval if that is shorter.
+retried after `BACKUP_RETRY_INTERVAL_S` seconds, or after the interval if that is shorter.
 """
 
 from __future__ import annotations
@@ -12,17 +12,17 @@ from quorate.model.backup.archive import BackupStatus
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning
 
-RETRY_S: Final = 300.0
+BACKUP_RETRY_INTERVAL_S: Final = 300.0
 CLOCK_TOLERANCE_S: Final = 60.0
 """If the last backup's timestamp is more than this many seconds in the future, the schedule ignores it."""
 
 
-def is_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> bool:
+def is_backup_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> bool:
     """Return True if the next scheduled backup is due."""
     if not cluster.backup_interval_min:
         return False
     interval_s = cluster.backup_interval_min * 60.0
-    pause_s = min(interval_s, RETRY_S) if status.failures else interval_s
+    pause_s = min(interval_s, BACKUP_RETRY_INTERVAL_S) if status.failures else interval_s
     return not -CLOCK_TOLERANCE_S < now_s - status.tried_at_s < pause_s
 
 
@@ -50,7 +50,7 @@ def backup_status_problems(cluster: ClusterSpec, status: BackupStatus, now_s: fl
             )
         ]
     late_s = now_s - status.at_s
-    if status.path and late_s > 2 * cluster.backup_interval_min * 60.0 + RETRY_S:
+    if status.path and late_s > 2 * cluster.backup_interval_min * 60.0 + BACKUP_RETRY_INTERVAL_S:
         interval, directory = cluster.backup_interval_min, cluster.backup_folder
         return [warning("backup_overdue", where="backup", at=status.at, interval=interval, folder=directory)]
     return []

@@ -1,7 +1,7 @@
 """Choose the change-history records and tokens to delete, by age and by count (decision 0073).
 
 History records are ordered by their store revision. The age of a record comes from its id, which is a ULID. No record
-younger than `MIN_AGE_S` is ever deleted, because recent records show whether a change with an unknown outcome was
+younger than `MIN_RETENTION_S` is ever deleted, because recent records show whether a change with an unknown outcome was
 committed.
 """
 
@@ -14,8 +14,8 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.enrolment import TokenRecord
 from quorate.model.history.change_id import change_id_time_s
 
-MIN_AGE_S: Final = 600.0
-DAY_S: Final = 86_400.0
+MIN_RETENTION_S: Final = 600.0
+SECONDS_PER_DAY: Final = 86_400.0
 
 
 class HistoryRef(LocalValue):
@@ -38,9 +38,9 @@ def records_to_delete(
     for rank, entry in enumerate(ordered):
         born = change_id_time_s(entry.id)
         age_s = now_s - born if born is not None else None
-        if age_s is not None and abs(age_s) < MIN_AGE_S:  # abs(): a far-future record must not block the rest
+        if age_s is not None and abs(age_s) < MIN_RETENTION_S:  # abs(): a far-future record must not block the rest
             break
-        if rank >= surplus and (age_s is None or age_s < keep_days * DAY_S):
+        if rank >= surplus and (age_s is None or age_s < keep_days * SECONDS_PER_DAY):
             break
         found.append(entry)
     return tuple(found)
@@ -54,10 +54,10 @@ def tokens_to_delete(
     A used token stays until it expires, because the machine that used it may retry.
     """
     expired = sorted(
-        ((record.expires_s, key) for key, record in tokens if record.expires_s < now_s - MIN_AGE_S), reverse=True
+        ((record.expires_s, key) for key, record in tokens if record.expires_s < now_s - MIN_RETENTION_S), reverse=True
     )
     return tuple(
         key
         for rank, (expired_s, key) in enumerate(expired)
-        if rank >= keep_number or now_s - expired_s > keep_days * DAY_S
+        if rank >= keep_number or now_s - expired_s > keep_days * SECONDS_PER_DAY
     )

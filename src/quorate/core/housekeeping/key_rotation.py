@@ -14,7 +14,9 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.security.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, NodeKeys, split_pem_bundle
 
 
-def next_state(change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> KeyRotation | None:
+def next_rotation_state(
+    change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]
+) -> KeyRotation | None:
     """Return the next state of a key rotation, for the coordinator to record; None if nothing changes now.
 
     The first node that takes the step *accept* generates the new keys. If it is lost before another node has them,
@@ -28,11 +30,15 @@ def next_state(change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: C
         return replace(change, step=KEY_STEPS[KEY_STEPS.index(change.step) + 1], node_in_turn=None)
     if change.node_in_turn in behind:
         return None
-    lost = change.node_in_turn is not None and change.step == "accept" and not key_holders(change, key_progress, up)
+    lost = (
+        change.node_in_turn is not None
+        and change.step == "accept"
+        and not nodes_with_new_keys(change, key_progress, up)
+    )
     return replace(change, node_in_turn=behind[0], number=change.number + lost)
 
 
-def participants(view: ClusterView) -> frozenset[int]:
+def rotation_participants(view: ClusterView) -> frozenset[int]:
     """Return the participants of a key rotation: the nodes that are up, and a witness host whose etcd member runs."""
     quorum_report = view.quorum_member_report() if view.quorum_spec.kind == "witness" else None
     return frozenset(view.authority.up()) | (
@@ -40,13 +46,15 @@ def participants(view: ClusterView) -> frozenset[int]:
     )
 
 
-def key_holders(change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> tuple[int, ...]:
+def nodes_with_new_keys(
+    change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]
+) -> tuple[int, ...]:
     """Return the nodes that are up and already have the new keys."""
     nodes = (node for node in up if node != QUORUM_VOTER and node in key_progress)
     return tuple(sorted(node for node in nodes if key_progress[node].number >= change.number))
 
 
-def missed_step(change: KeyRotation, progress: KeyStatus) -> bool:
+def has_missed_rotation(change: KeyRotation, progress: KeyStatus) -> bool:
     """Return True if a key rotation is recorded as done, but the node with this `progress` still accepts old keys.
 
     Either the node was down during the last steps, or an evicted machine has tampered with the rotation record. Such a
@@ -68,9 +76,9 @@ def keys_to_adopt(
     `ConflictingKeys`.
     """
     newer = {node: one for node, one in responses.items() if key_generation(one) > key_generation(held)}
-    if all(_accept_each_other(held, one) for one in newer.values()):
+    if all(_trust_each_other(held, one) for one in newer.values()):
         return None  # the node can still reach the others with the keys that it has
-    sides = [[node for node, other in newer.items() if _accept_each_other(one, other)] for one in newer.values()]
+    sides = [[node for node, other in newer.items() if _trust_each_other(one, other)] for one in newer.values()]
     largest = max(sides, key=len)
     if (store_works or len(largest) < len(newer)) and 2 * len(largest) <= others:
         raise ConflictingKeys
@@ -86,7 +94,7 @@ def key_generation(held: NodeKeys) -> tuple[int, int]:
     return held.key_progress.number, KEY_STEPS.index(held.key_progress.step)
 
 
-def _accept_each_other(one: NodeKeys, other: NodeKeys) -> bool:
+def _trust_each_other(one: NodeKeys, other: NodeKeys) -> bool:
     signing = [split_pem_bundle(held.node_authorities)[0] for held in (one, other)]
     return signing[0] in split_pem_bundle(other.node_authorities) and signing[1] in split_pem_bundle(
         one.node_authorities

@@ -21,24 +21,24 @@ from quorate.model.monitoring.availability import (
     LastCoordinator,
 )
 
-RECORD_OPEN_AFTER_S: Final = 60.0
+RECORD_INTERRUPTION_AFTER_S: Final = 60.0
 """An interruption that has lasted this many seconds is recorded before it ends."""
-ALIVE_INTERVAL_S: Final = 60.0
+COORDINATOR_ALIVE_INTERVAL_S: Final = 60.0
 """How often the coordinator records that it is alive, in seconds."""
-END_TOLERANCE_S: Final = 0.5
+END_TIME_TOLERANCE_S: Final = 0.5
 """Two nodes observe the end of the same interruption within this many seconds of each other."""
 QUORUM_LOSS_GAP_S: Final = 150.0
 """If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
-SETTLING_S: Final = 120.0
+LOSS_DETECTION_WINDOW_S: Final = 120.0
 """How long the cluster may need, in seconds, to declare nodes down that failed while there was no coordinator."""
-MONTHS_KEPT: Final = 13
+RETENTION_MONTHS: Final = 13
 
-MonthOf = Callable[[float], tuple[str, float]]
+MonthResolver = Callable[[float], tuple[str, float]]
 """Maps a wall-clock time to the name of its month, such as 2026-12, and the time at which that month ends."""
 
 
 def with_interruption(
-    record: GroupAvailability, one: Interruption, until_s: float, month_of: MonthOf
+    record: GroupAvailability, one: Interruption, until_s: float, month_of: MonthResolver
 ) -> GroupAvailability:
     """Return a group's availability statistics with one interruption added, split across calendar months.
 
@@ -63,22 +63,22 @@ def with_interruption(
         )
         months[name] = totals
         since_s, number = since_s + part_s, 0
-    kept = sorted(months)[-MONTHS_KEPT:]
+    kept = sorted(months)[-RETENTION_MONTHS:]
     return GroupAvailability(
         first_s=record.first_s, until_s=max(until_s, record.until_s), months={name: months[name] for name in kept}
     )
 
 
-def _has_total(record: GroupAvailability, one: Interruption, month_of: MonthOf) -> bool:
+def _has_total(record: GroupAvailability, one: Interruption, month_of: MonthResolver) -> bool:
     return one.cause in record.months.get(month_of(one.since_s)[0], {})
 
 
-def changed_records(
+def availability_updates(
     view: ClusterView,
     recorder: InterruptionRecorder,
     known: Mapping[str, GroupAvailability],
     wall_s: float,
-    month_of: MonthOf,
+    month_of: MonthResolver,
 ) -> dict[str, GroupAvailability | None]:
     """Return the availability statistics that must be written to the store, by group id. None means delete."""
     made: dict[str, GroupAvailability | None] = {group: None for group in known if group not in view.stored_groups}
@@ -95,7 +95,7 @@ def changed_records(
         if now is None and record.open is not None:  # it ended while no node was watching
             until_s = online_since_s(view, group) or wall_s
             made[group] = with_interruption(record, record.open, until_s, month_of)
-        elif now is not None and record.open is None and wall_s - now.since_s >= RECORD_OPEN_AFTER_S:
+        elif now is not None and record.open is None and wall_s - now.since_s >= RECORD_INTERRUPTION_AFTER_S:
             since_s = max(now.since_s, record.until_s)
             made[group] = replace(record, open=Interruption(since_s=since_s, cause=now.cause))
     return made
@@ -104,7 +104,7 @@ def changed_records(
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
     """A previous coordinator may already have recorded the interruption, with a slightly earlier end."""
     return one.until_s > record.until_s + (
-        END_TOLERANCE_S if one.interruption.since_s < record.until_s - END_TOLERANCE_S else 0.0
+        END_TIME_TOLERANCE_S if one.interruption.since_s < record.until_s - END_TIME_TOLERANCE_S else 0.0
     )
 
 
@@ -122,7 +122,7 @@ def record_quorum_loss(
     if last is None or wall_s - last.at_s < QUORUM_LOSS_GAP_S:
         return
     gap = Interruption(since_s=last.at_s, cause="on_request" if last.stopping else "no_majority")
-    recorder.gap, recorder.gap_counts_until_s = gap, wall_s + SETTLING_S
+    recorder.gap, recorder.gap_counts_until_s = gap, wall_s + LOSS_DETECTION_WINDOW_S
     for group, record in known.items():
         was_counted = record.open is None or record.open.cause not in NOT_COUNTED
         if group in view.stored_groups and was_counted:

@@ -12,10 +12,10 @@ from typing import Final
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.incidents.lapses import (
     ResumptionTracker,
-    interrupted_s,
-    restart_s,
-    served_after_loss_s,
-    stopped_for_s,
+    restart_duration_s,
+    seconds_since_stop,
+    serving_time_after_loss_s,
+    suspension_downtime_s,
 )
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -27,9 +27,9 @@ from quorate.model.resources.workload import FAILED_STATES, GroupStatus, Resourc
 
 PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
 """The assignment causes of planned moves, in which the cluster moves a healthy group."""
-START_GRACE_S: Final = 60.0
+START_GRACE_PERIOD_S: Final = 60.0
 """A requested start is not counted as downtime if the group is online within this many seconds."""
-ENDED_KEPT_S: Final = 300.0
+INTERRUPTION_RETENTION_S: Final = 300.0
 """How long an ended interruption is remembered, in seconds, in case this node becomes the coordinator."""
 
 
@@ -80,22 +80,25 @@ class InterruptionRecorder:
                 if not (written_s := known.record.stopped_at_s):
                     self._stopped_s.pop(node, None)
                 elif node not in self._stopped_s or self._stopped_s[node][0] != written_s:
-                    self._stopped_s[node] = written_s, wall_s - stopped_for_s(view, known.record, self._node, wall_s)
-        for group in view.stored_groups.keys() | self.open.keys() if kept is None else _groups(view, kept):
-            self._check(view, group, wall_s)
+                    self._stopped_s[node] = (
+                        written_s,
+                        wall_s - seconds_since_stop(view, known.record, self._node, wall_s),
+                    )
+        for group in view.stored_groups.keys() | self.open.keys() if kept is None else _affected_groups(view, kept):
+            self._update_group(view, group, wall_s)
         for node, resumption in self._resumptions.poll(view):
             if not resumption.is_new_incarnation:
                 self._add_suspension(view, node, resumption, wall_s)
-        self.ended = [one for one in self.ended if one.until_s > wall_s - ENDED_KEPT_S]
+        self.ended = [one for one in self.ended if one.until_s > wall_s - INTERRUPTION_RETENTION_S]
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: Resumption, wall_s: float) -> None:
         """Add the downtime of a node's groups while it had no lease, which it can only report afterwards."""
         resumed_s = wall_s - resumption.ago_ms / 1000
-        made = Interruption(since_s=resumed_s - interrupted_s(resumption), cause="suspension")
+        made = Interruption(since_s=resumed_s - suspension_downtime_s(resumption), cause="suspension")
         for group in (*resumption.frozen, *resumption.killed):
             now = self.open.get(group)
             if now is None:
-                later_s = restart_s(view, node, resumption, group) if group in resumption.killed else 0.0
+                later_s = restart_duration_s(view, node, resumption, group) if group in resumption.killed else 0.0
                 self.ended = [
                     one for one in self.ended if one.group != group or one.interruption.since_s < made.since_s
                 ]
@@ -111,7 +114,7 @@ class InterruptionRecorder:
         elif now is None and (online_s := online_since_s(view, group)) > earlier.since_s:
             self.ended.insert(0, EndedInterruption(group, earlier, online_s))
 
-    def _check(self, view: ClusterView, group: str, wall_s: float) -> None:
+    def _update_group(self, view: ClusterView, group: str, wall_s: float) -> None:
         known = self.open.get(group)
         if group not in view.groups:
             self.open.pop(group, None)
@@ -120,7 +123,7 @@ class InterruptionRecorder:
             self._requested.discard(group)
             return
         cause, owner = self._cause_and_owner(view, group, wall_s)
-        failure_s, online_s = last_failure_s(view, group)
+        failure_s, online_s = last_failure_times(view, group)
         seen_s = self._last_failure_s.get(group, failure_s)
         self._last_failure_s[group] = failure_s
         if cause is None and known is None and seen_s < failure_s < online_s:
@@ -164,13 +167,15 @@ class InterruptionRecorder:
         if cause is not None and cause not in NOT_COUNTED:
             return Interruption(since_s=known.since_s, cause=cause)
         return (
-            Interruption(since_s=known.since_s, cause="on_request") if wall_s - known.since_s < START_GRACE_S else known
+            Interruption(since_s=known.since_s, cause="on_request")
+            if wall_s - known.since_s < START_GRACE_PERIOD_S
+            else known
         )
 
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
         """Return the time of a lost node's last heartbeat, or of its lease expiry if that was earlier."""
         last_s = min(self._silent_since_s.get(node, wall_s), self._stopped_s.get(node, (0.0, wall_s))[1])
-        return min(last_s + served_after_loss_s(view, node), wall_s)
+        return min(last_s + serving_time_after_loss_s(view, node), wall_s)
 
 
 def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
@@ -218,7 +223,7 @@ def online_since_s(view: ClusterView, group: str) -> float:
     return max((one.changed_at_s for one in report.record.resources.values()), default=0.0) if report else 0.0
 
 
-def last_failure_s(view: ClusterView, group: str) -> tuple[float, float]:
+def last_failure_times(view: ClusterView, group: str) -> tuple[float, float]:
     """Return (time of failure, time of last state change) for the group's most recently failed critical resource."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
@@ -244,7 +249,7 @@ def _has_failed(status: GroupStatus, spec: ResourceSpec) -> bool:
     )
 
 
-def _groups(view: ClusterView, changed: list[str]) -> set[str]:
+def _affected_groups(view: ClusterView, changed: list[str]) -> set[str]:
     if keys.INTENT_CLUSTER in changed:
         return {*view.stored_groups}
     found: set[str] = set()

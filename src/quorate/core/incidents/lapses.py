@@ -17,7 +17,7 @@ from quorate.model.cluster.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesStatu
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import wants_online
 
-REPORT_DELAY_S: Final = 0.5
+RESUMPTION_REPORT_DELAY_S: Final = 0.5
 """Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
 
 
@@ -41,7 +41,7 @@ class _Lapse(MutableState):
     resumption: Resumption | None = None
 
 
-class LapseTracker:
+class LeaseExpiryTracker:
     """Builds the local node's status record of lease expiries and stalls, from the sentinel process's reports."""
 
     def __init__(self, node: int, view: ClusterView, received_packets: Callable[[], int]) -> None:
@@ -63,13 +63,13 @@ class LapseTracker:
         has_lapsed = report.lease_until == report.lapsed_at > 0.0
         if has_lapsed and (self._last is None or self._last.since != report.lapsed_at):
             has_stalled = report.stalled_at >= report.lapsed_at
-            is_silence = is_alone and not has_stalled and not served_after_loss_s(self._view, self._node)
+            is_silence = is_alone and not has_stalled and not serving_time_after_loss_s(self._view, self._node)
             self._last = _Lapse(
                 incarnation=report.incarnation,
                 since=report.lapsed_at,
                 last_heard_at=max(one.at for one in report.heard) if is_silence else 0.0,
                 boots=frozenset(one.boot_id for one in report.heard),
-                owned=self._owned(report.incarnation),
+                owned=self._owned_groups(report.incarnation),
                 was_reached=not is_alone or self._received_packets() != self._received_when_alone,
             )
         last = self._last
@@ -88,7 +88,7 @@ class LapseTracker:
     def due_at(self) -> float | None:
         """When `status` must next be called to report a regained lease, in seconds since boot; None if not needed."""
         last = self._last
-        return last.resumed_at + REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
+        return last.resumed_at + RESUMPTION_REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
 
     def status(self, now: float, wall_s: float) -> LapsesStatus | None:
         """Return the node's updated record of lease expiries and stalls; None if the stored one is up to date."""
@@ -96,7 +96,7 @@ class LapseTracker:
         written, last = known.record if known is not None else LapsesStatus(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
             made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
-            if made.silent_ms and any(not exceeded_suspend_limit(self._view, group, made) for group in made.killed):
+            if made.silent_ms and any(not has_exceeded_suspend_limit(self._view, group, made) for group in made.killed):
                 self._pauses.append(Pause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
         resumption = written.resumption
         if last is not None and last.resumption is not None:
@@ -118,7 +118,7 @@ class LapseTracker:
         if last.is_new_incarnation:
             frozen = ()
         else:  # a user may have moved or stopped a group meanwhile
-            owned = tuple(group for group in self._owned(last.incarnation) if group in owned)
+            owned = tuple(group for group in self._owned_groups(last.incarnation) if group in owned)
         return Resumption(
             at_s=round(at_s, 3),
             ago_ms=0,
@@ -130,7 +130,7 @@ class LapseTracker:
             is_new_incarnation=last.is_new_incarnation,
         )
 
-    def _owned(self, incarnation: str) -> tuple[str, ...]:
+    def _owned_groups(self, incarnation: str) -> tuple[str, ...]:
         view = self._view
         return tuple(
             group
@@ -157,12 +157,12 @@ class ResumptionTracker:
         )
 
 
-def interrupted_s(resumption: Resumption) -> float:
+def suspension_downtime_s(resumption: Resumption) -> float:
     """Return the downtime, in seconds, of the groups that were frozen while their node had no lease."""
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
 
 
-def exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resumption) -> bool:
+def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resumption) -> bool:
     """Return True if a suspendable group's node had no lease for at least the group's `suspend_limit_s`."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
@@ -172,19 +172,19 @@ def exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resumption
 
 def kill_reason(view: ClusterView, group: str, resumption: Resumption) -> str:
     """Explain why a node killed this group, instead of keeping it frozen, while the node had no lease."""
-    if exceeded_suspend_limit(view, group, resumption):
+    if has_exceeded_suspend_limit(view, group, resumption):
         return f"it was suspended for {view.groups[group].record.suspend_limit_s} s, which is its suspend_limit_s"
     return suspend_obstacle(view, group) or "it could not be frozen; the log of the node says why"
 
 
-def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:
+def restart_duration_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:
     """Return the seconds that a killed group needed to restart after its node regained the lease."""
     known = view.facts.get((node, group))
     times = (one.changed_at_s for one in known.record.resources.values()) if known is not None else ()
     return min(max(0.0, max(times, default=0.0) - resumption.at_s), resumption.ago_ms / 1000)
 
 
-def served_after_loss_s(view: ClusterView, node: int) -> float:
+def serving_time_after_loss_s(view: ClusterView, node: int) -> float:
     """Return the seconds for which a lost node is known to have served clients after its last heartbeat.
 
     This is 0, except in a drill that isolates the node: clients still reach it until its lease expires.
@@ -194,7 +194,7 @@ def served_after_loss_s(view: ClusterView, node: int) -> float:
     return timings_of(view.cluster_spec).lease_s if is_isolated else 0.0
 
 
-def stopped_for_s(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
+def seconds_since_stop(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
     """Return the seconds since a node lost its right to run resources, per its new member record; 0.0 if unknown.
 
     The record's timestamps are from the coordinator's clock, so the write latency is included only if `observer` is the

@@ -6,10 +6,10 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Final
 
-from quorate.core.incidents.lapses import exceeded_suspend_limit, kill_reason
+from quorate.core.incidents.lapses import has_exceeded_suspend_limit, kill_reason
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_name, node_title
+from quorate.core.view.reasons import node_label, node_name
 from quorate.model.cluster.lapses import Resumption
 from quorate.model.messages.events import STEPS
 from quorate.model.messages.message import filled
@@ -29,7 +29,7 @@ _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
 }
 
 
-class Timeline:
+class IncidentTimeline:
     """Collects the timestamped events of one incident."""
 
     def __init__(self) -> None:
@@ -62,7 +62,7 @@ class Timeline:
         return tuple(sorted(made, key=lambda entry: entry.at_ms))
 
 
-def failure_text(subject: str, detail: str) -> str:
+def describe_resource_failure(subject: str, detail: str) -> str:
     """Return a short sentence that says that a resource failed."""
     description = f" ({detail})" if detail else ""
     return f"resource {subject} failed{description}"
@@ -73,37 +73,37 @@ def describe_outcomes(view: ClusterView, affected_groups: list[AffectedGroup], b
     found: list[str] = []
     if online := [one for one in affected_groups if one.outcome == "online"]:
         length_s = max(one.done_s or began_s for one in online) - began_s
-        found.append(f"{_online_on(view, online)}, {length_s:.2f} s after the failure")
+        found.append(f"{_describe_online_groups(view, online)}, {length_s:.2f} s after the failure")
     for outcome, text in _OUTCOMES.items():
         if others := [one for one in affected_groups if one.outcome == outcome]:
             tried = list(others[0].failed_on) if len(others) == 1 else []
             also = f": it failed on {_nodes(view, tried)}, too" if tried else ""
-            found.append(f"{_groups(others)} {text}{also}")
+            found.append(f"{_format_groups(others)} {text}{also}")
     return found
 
 
-def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
+def _describe_online_groups(view: ClusterView, online: list[AffectedGroup]) -> str:
     by_node: dict[int, list[AffectedGroup]] = {}
     for one in online:
         by_node.setdefault(one.owner, []).append(one)
     if len(online) > MAX_NAMED_GROUPS:
-        return f"{_groups(online)} are online on {_nodes(view, list(by_node))}"
+        return f"{_format_groups(online)} are online on {_nodes(view, list(by_node))}"
     (node, first), *others = by_node.items()
     return join_names(
         [
-            f"{_groups(first)} {'is' if len(first) == 1 else 'are'} online on {node_title(view, node)}",
-            *(f"{_groups(groups)} on {node_title(view, other)}" for other, groups in others),
+            f"{_format_groups(first)} {'is' if len(first) == 1 else 'are'} online on {node_label(view, node)}",
+            *(f"{_format_groups(groups)} on {node_label(view, other)}" for other, groups in others),
         ]
     )
 
 
-def _groups(affected_groups: list[AffectedGroup]) -> str:
+def _format_groups(affected_groups: list[AffectedGroup]) -> str:
     if len(affected_groups) > MAX_NAMED_GROUPS:
         return f"{len(affected_groups)} groups"
     return ("group " if len(affected_groups) == 1 else "groups ") + join_names([one.name for one in affected_groups])
 
 
-GROUPS_KEPT = 500
+MAX_GROUPS_PER_INCIDENT = 500
 
 
 @dataclass(slots=True)
@@ -125,7 +125,7 @@ class OpenIncident:
     affected_groups: dict[str, AffectedGroup] = field(default_factory=dict)
     unsettled_groups: set[str] = field(default_factory=set)
     """Ids of the groups that are neither online again nor have another final state."""
-    timeline: Timeline = field(default_factory=Timeline)
+    timeline: IncidentTimeline = field(default_factory=IncidentTimeline)
     lost: list[int] = field(default_factory=list)
     """The nodes whose incarnations have ended."""
     resumed: dict[int, Resumption] = field(default_factory=dict)
@@ -136,7 +136,7 @@ class OpenIncident:
     """When the last suspended node resumed."""
     revisions: set[str] = field(default_factory=set)
     """The store revisions at which its nodes were added. Another node may have chosen any of them as the id."""
-    is_new_start: bool = False
+    is_cluster_restart: bool = False
     """True if the coordinator had to form the cluster again. Nodes that are still missing then failed, too."""
     lapsed_s: float | None = None
     """When an affected node lost its lease although its machine kept running. Others may report the same cause."""
@@ -150,11 +150,11 @@ class OpenIncident:
         self.affected_groups[affected_group.group] = affected_group
         self.unsettled_groups.add(affected_group.group)
 
-    def add_kills(self, view: ClusterView, node: int, resumption: Resumption, lapsed_s: float) -> None:
+    def add_killed_groups(self, view: ClusterView, node: int, resumption: Resumption, lapsed_s: float) -> None:
         """Add timeline entries for the groups that a node killed after its lease expired at `lapsed_s`."""
         for group in [one for one in resumption.killed if one in view.groups][:MAX_DETAILED_GROUPS]:
             spec, why = view.groups[group].record, kill_reason(view, group, resumption)
-            at_s = lapsed_s + (spec.suspend_limit_s if exceeded_suspend_limit(view, group, resumption) else 0.0)
+            at_s = lapsed_s + (spec.suspend_limit_s if has_exceeded_suspend_limit(view, group, resumption) else 0.0)
             self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
     def awaits_report(self, view: ClusterView) -> bool:
@@ -194,12 +194,12 @@ class OpenIncident:
             id=self.id,
             cause=self.cause,
             nodes=self._nodes(),
-            sentence=self._sentence(view),
+            sentence=self._summary(view),
             began_s=wall_s - (now_s - self.began_s),
             duration_ms=round(1000 * (last_s - self.began_s)),
             durations=longest,
-            groups=tuple(affected_group.record(one) for affected_group, one in each[:GROUPS_KEPT]),
-            more_groups=max(0, len(each) - GROUPS_KEPT),
+            groups=tuple(affected_group.record(one) for affected_group, one in each[:MAX_GROUPS_PER_INCIDENT]),
+            more_groups=max(0, len(each) - MAX_GROUPS_PER_INCIDENT),
             timeline=self.timeline.entries(self.began_s),
         )
 
@@ -212,7 +212,7 @@ class OpenIncident:
         }
         return tuple(sorted({self.node, *self.lost, *further[self.cause]}))
 
-    def _sentence(self, view: ClusterView) -> str:
+    def _summary(self, view: ClusterView) -> str:
         """The format matters to alerts: the cause, a semicolon, then the outcome for the groups."""
         frozen = {group for one in self.resumed.values() for group in one.frozen} & self.affected_groups.keys()
         others = [one for group, one in self.affected_groups.items() if group not in frozen]
@@ -224,7 +224,7 @@ class OpenIncident:
 
     def _cause(self, view: ClusterView) -> str:
         if self.cause == "resource_failed":
-            return f"{failure_text(self.subject, self.detail)} on {node_title(view, self.node)}"
+            return f"{describe_resource_failure(self.subject, self.detail)} on {node_label(view, self.node)}"
         if self.cause == "node_lost":
             return f"{_nodes(view, self.lost)} failed" + (f" ({self.detail})" if len(self.lost) == 1 else " together")
         nodes = sorted({*self.lost, *self.resumed})
@@ -237,7 +237,7 @@ class OpenIncident:
 
 def _nodes(view: ClusterView, nodes: list[int]) -> str:
     return (
-        node_title(view, nodes[0])
+        node_label(view, nodes[0])
         if len(nodes) == 1
         else f"nodes {join_names([node_name(view, n) for n in sorted(nodes)])}"
     )

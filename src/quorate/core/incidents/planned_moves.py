@@ -23,12 +23,12 @@ from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.workload import Assignment, wants_online
 from quorate.model.text.formatting import readable, seconds
 
-QUIET_S: Final = 2.0
+MOVE_QUIET_PERIOD_S: Final = 2.0
 """A request's moves are complete when no group has moved for this many seconds. A drain moves some groups later."""
-MAX_OPEN_S: Final = 1800.0
+MAX_MOVE_TRACKING_S: Final = 1800.0
 """Seconds after which planned moves are recorded even if some groups have not reached a final state."""
-GROUPS_KEPT: Final = 100
-ENDED_KEPT: Final = 50
+MAX_GROUPS_PER_RECORD: Final = 100
+MAX_UNWRITTEN_MOVE_RECORDS: Final = 50
 
 
 class _Request(MutableState):
@@ -45,7 +45,7 @@ class _OpenMoves(MutableState):
     def is_over(self, now_s: float) -> bool:
         """Return True if all groups have finished moving, or if tracking has timed out."""
         settled = all(group.done for group in self.groups.values())
-        return (settled and now_s >= self.last_s + QUIET_S) or now_s >= self.began_s + MAX_OPEN_S
+        return (settled and now_s >= self.last_s + MOVE_QUIET_PERIOD_S) or now_s >= self.began_s + MAX_MOVE_TRACKING_S
 
 
 class MoveRecorder:
@@ -81,7 +81,7 @@ class MoveRecorder:
         )
         for key in kept:
             if key.startswith((keys.INTENT_GROUP, keys.INTENT_NODE)):
-                self._note_request(view, key)
+                self._track_request(view, key)
         for key in kept:
             if key.startswith(keys.ASSIGNMENT):
                 self._check_assignment(view, key.removeprefix(keys.ASSIGNMENT), now_s, is_new=changed is not None)
@@ -103,10 +103,10 @@ class MoveRecorder:
         if moves.is_over(now_s):
             del self._open[revision]
             self.ended[revision] = _record(view, revision, moves, now_s)
-            while len(self.ended) > ENDED_KEPT:
+            while len(self.ended) > MAX_UNWRITTEN_MOVE_RECORDS:
                 del self.ended[next(iter(self.ended))]
 
-    def _note_request(self, view: ClusterView, key: str) -> None:
+    def _track_request(self, view: ClusterView, key: str) -> None:
         marker, revision = "", 0
         if key.startswith(keys.INTENT_GROUP):
             group_intent = view.intents.get(key.removeprefix(keys.INTENT_GROUP))
@@ -139,7 +139,7 @@ class MoveRecorder:
         if self._leaving.get(group) == now.number:
             return
         self._leaving[group] = now.number
-        request = self._requests.get(_key_of_request(now))
+        request = self._requests.get(_move_request_key(now))
         if request is None or not is_new or group not in view.groups or not wants_online(view.intent(group)):
             return
         moves = self._open.setdefault(request.revision, _OpenMoves(now_s, now_s))
@@ -147,7 +147,7 @@ class MoveRecorder:
         moves.groups[group] = AffectedGroup(group, name, now.owner, now.owner, now_s, number=0)
 
 
-def _key_of_request(now: Assignment) -> str:
+def _move_request_key(now: Assignment) -> str:
     match now.cause:
         case "moved":
             return keys.INTENT_GROUP + now.group
@@ -166,9 +166,9 @@ def _record(view: ClusterView, revision: int, moves: _OpenMoves, now_s: float) -
     groups = [group for group in earlier.groups if group.id not in moves.groups]
     groups += [_moved_group(group, now_s) for group in moves.groups.values()]
     groups.sort(key=lambda group: (group.outcome == "online", -group.duration_ms, group.name))
-    surplus = max(0, len(groups) - GROUPS_KEPT)
+    surplus = max(0, len(groups) - MAX_GROUPS_PER_RECORD)
     return PlannedMoves(
-        revision=revision, groups=tuple(groups[:GROUPS_KEPT]), more_groups=earlier.more_groups + surplus
+        revision=revision, groups=tuple(groups[:MAX_GROUPS_PER_RECORD]), more_groups=earlier.more_groups + surplus
     )
 
 
@@ -186,7 +186,7 @@ def _moved_group(group: AffectedGroup, now_s: float) -> MovedGroup:
     )
 
 
-def moves_sentence(view: ClusterView, moves: PlannedMoves) -> str:
+def describe_moves(view: ClusterView, moves: PlannedMoves) -> str:
     """Summarize planned moves in one line: where the groups went, how long that took, and which are not online."""
     online = [group for group in moves.groups if group.outcome == "online"]
     description = [_online_groups(view, online, moves.more_groups)] if online else []

@@ -14,16 +14,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
-from quorate.core.failover.limit import counted_failovers, failover_limit
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.failover.limit import failover_limit, uncleared_failovers
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.group_run.restart_policy import BACKOFF_RESET_S
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.incidents.lapses import (
     ResumptionTracker,
-    interrupted_s,
-    restart_s,
-    served_after_loss_s,
-    stopped_for_s,
+    restart_duration_s,
+    seconds_since_stop,
+    serving_time_after_loss_s,
+    suspension_downtime_s,
 )
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
@@ -40,17 +40,17 @@ from quorate.model.resources.clones import AT
 from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, wants_online
 from quorate.model.text.formatting import pluralize
 
-MAX_OPEN_S = 1800.0
+MAX_INCIDENT_DURATION_S = 1800.0
 """Seconds after which an incident is closed even if some of its groups have not reached a final state."""
-ENDED_KEPT = 50
+MAX_UNWRITTEN_INCIDENTS = 50
 SAME_CAUSE_WINDOW_S = 0.5
 """Node failures within this many seconds form one incident. For lease expiries, the lease duration is added."""
-REPORT_WAIT_S = 2.0
+RELATED_FAILURE_WAIT_S = 2.0
 """Seconds that an incident stays open for more nodes with the same cause. After a network outage, the time for their
 links to recover is added (rule 16)."""
 
 
-class SeenSuspicion(MutableState):
+class ObservedSuspicion(MutableState):
     """When a node was suspected of failure, by which node, and how long its heartbeats had been missing."""
 
     incarnation: str
@@ -73,7 +73,7 @@ class IncidentRecorder:
         self._revisions: dict[str, set[str]] = {}
         """The other ids that each ended incident can have in the store."""
         self._members: dict[int, MemberRecord] = {}
-        self._suspected: dict[int, SeenSuspicion] = {}
+        self._suspected: dict[int, ObservedSuspicion] = {}
         self._failing: dict[str, tuple[float, str, str]] = {}
         """For each failing group: since when it fails, which resource failed, and the description of the failure."""
         self._given_up: dict[str, int] = {}
@@ -96,7 +96,7 @@ class IncidentRecorder:
         `now_s` comes from a monotonic clock. `wall_s` is the wall-clock time that users see.
         """
         kept = None if changed is None else list(dict.fromkeys(changed))
-        nodes = view.authority.members.keys() if kept is None else _nodes(kept)
+        nodes = view.authority.members.keys() if kept is None else _changed_nodes(kept)
         groups = view.groups.keys() if kept is None else changed_groups(kept)
         resumptions = self._resumptions.poll(view)
         if not self._begun:
@@ -104,8 +104,8 @@ class IncidentRecorder:
             self._members = {node: known.record for node, known in view.authority.members.items()}
             coordinator = view.authority.coordinator
             self._coordinator = coordinator.record.node if coordinator is not None else 0
-            self._remember(view, view.groups.keys())
-            self._given_up = _failed_before(view)
+            self._cache_assignments(view, view.groups.keys())
+            self._given_up = _already_failed_groups(view)
             return
         for node, resumption in resumptions:
             if not resumption.is_new_incarnation:
@@ -115,7 +115,7 @@ class IncidentRecorder:
         for node, resumption in resumptions:
             if resumption.is_new_incarnation:
                 self._add_isolation(view, node, resumption, now_s)
-        self._note_coordinator(view, now_s)
+        self._track_coordinator(view, now_s)
         for group in sorted(groups):
             self._check_group(view, group, now_s)
         for known in list(self._open.values()):
@@ -126,12 +126,12 @@ class IncidentRecorder:
                 wall_s,
                 known.unsettled_groups if not kept or nodes or resumptions else known.unsettled_groups & groups,
             )
-        self._remember(view, view.assignments.keys() | self._owned.keys() if kept is None else groups)
+        self._cache_assignments(view, view.assignments.keys() | self._owned.keys() if kept is None else groups)
         for own in list(self.ended):
             if not view.incidents.keys().isdisjoint({own, *self._revisions[own]}):
                 del self.ended[own], self._revisions[own]
 
-    def _remember(self, view: ClusterView, groups: Iterable[str]) -> None:
+    def _cache_assignments(self, view: ClusterView, groups: Iterable[str]) -> None:
         for group in list(groups):
             known = view.assignments.get(group)
             if known is None:
@@ -139,7 +139,7 @@ class IncidentRecorder:
             else:
                 self._owned[group] = known.record
 
-    def _note_coordinator(self, view: ClusterView, now_s: float) -> None:
+    def _track_coordinator(self, view: ClusterView, now_s: float) -> None:
         known = view.authority.coordinator
         if known is None or known.record.node == self._coordinator:
             return
@@ -160,17 +160,17 @@ class IncidentRecorder:
             self._suspected.pop(node, None)
         elif suspicion is not None and node not in self._suspected:
             silent_s = suspicion.silent_ms / 1000
-            self._suspected[node] = SeenSuspicion(record.incarnation, now_s, silent_s, suspicion.author)
+            self._suspected[node] = ObservedSuspicion(record.incarnation, now_s, silent_s, suspicion.author)
         if before is None or before.state != "up":
             if before is not None and record.proof not in {"", before.proof}:  # an admitted node has no proof
-                self._better_proof(view, record, now_s)
+                self._add_proof_entry(view, record, now_s)
             return
         if record.state == "up" and record.incarnation == before.incarnation:
             return
         proof = record.proof if record.state == "down" else "replaced"
         if proof != "released" and not view.node_intent(node).stopping:
-            stopped_s = now_s - stopped_for_s(view, record, self._node, wall_s)
-            self._open_for_lost_node(view, before, proof, self._free_id(known.revision), now_s, stopped_s)
+            stopped_s = now_s - seconds_since_stop(view, record, self._node, wall_s)
+            self._open_for_lost_node(view, before, proof, self._unused_id(known.revision), now_s, stopped_s)
 
     def _open_for_lost_node(
         self, view: ClusterView, member: MemberRecord, proof: str, incident: str, now_s: float, stopped_s: float
@@ -184,20 +184,20 @@ class IncidentRecorder:
             seen = None
         detected_s, silent_s = (seen.at_s, seen.silent_s) if seen is not None else (now_s, 0.0)
         proof_text, lost = proof_sentence(proof), node_name(view, member.node)
-        began_s = min(min(detected_s - silent_s, stopped_s) + served_after_loss_s(view, member.node), now_s)
+        began_s = min(min(detected_s - silent_s, stopped_s) + serving_time_after_loss_s(view, member.node), now_s)
         has_run = proof in {"ended", "replaced"} and stopped_s < now_s
-        made = self._with_same_cause(view, member.node, began_s, began_s, has_run=has_run)
+        made = self._find_related_incident(view, member.node, began_s, began_s, has_run=has_run)
         made = made or OpenIncident(incident, "node_lost", member.node, proof_text, began_s, max(began_s, detected_s))
         made.lost.append(member.node)
         made.revisions.add(incident)
         coordinator = view.authority.coordinator
         if proof == "replaced" and coordinator is not None and coordinator.record.node == member.node:
-            made.is_new_start = True
-            made.waits_until_s = now_s + REPORT_WAIT_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
+            made.is_cluster_restart = True
+            made.waits_until_s = now_s + RELATED_FAILURE_WAIT_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
         made.began_s, made.settled_s = min(made.began_s, began_s), now_s
         if has_run:
             made.kept_running.add(member.node)
-            made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + REPORT_WAIT_S)
+            made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + RELATED_FAILURE_WAIT_S)
         if made.cause == "suspension" and not any(one.silent_ms for one in made.resumed.values()):
             made.cause, made.node, made.detail = "node_lost", member.node, proof_text  # the others lost the store
             made.detected_s = detected_s
@@ -215,12 +215,12 @@ class IncidentRecorder:
                 continue
             for other in self._open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
-            movable_since_s = now_s if missing_proof(view, group) is None else None
+            movable_since_s = now_s if fencing_shortfall(view, group) is None else None
             name = view.groups[group].record.name
             made.add_group(AffectedGroup(group, name, member.node, member.node, movable_since_s, now.number))
         self._open[made.id] = made
 
-    def _with_same_cause(
+    def _find_related_incident(
         self, view: ClusterView, node: int, began_s: float, until_s: float, *, has_run: bool
     ) -> OpenIncident | None:
         """Return an open incident of other nodes that overlaps in time with the outage of `node`, or None.
@@ -233,27 +233,27 @@ class IncidentRecorder:
             apart_s = SAME_CAUSE_WINDOW_S + (lease_s if has_run or known.lapsed_s is not None else 0.0)
             is_new = known.cause != "resource_failed" and node not in (*known.lost, *known.resumed)
             overlaps = known.began_s <= until_s and began_s <= max(known.began_s, known.resumed_s)
-            if is_new and (abs(known.began_s - began_s) <= apart_s or overlaps or known.is_new_start):
+            if is_new and (abs(known.began_s - began_s) <= apart_s or overlaps or known.is_cluster_restart):
                 return known
         return None
 
     def _add_resumption(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
         resumed_s = now_s - resumption.ago_ms / 1000
-        began_s, lapsed_s = resumed_s - interrupted_s(resumption), resumed_s - resumption.suspended_ms / 1000
-        made = self._with_same_cause(view, node, began_s, resumed_s, has_run=True)
+        began_s, lapsed_s = resumed_s - suspension_downtime_s(resumption), resumed_s - resumption.suspended_ms / 1000
+        made = self._find_related_incident(view, node, began_s, resumed_s, has_run=True)
         made = made or OpenIncident(
-            self._free_id(view.lapses[node].revision), "suspension", node, "", began_s, lapsed_s
+            self._unused_id(view.lapses[node].revision), "suspension", node, "", began_s, lapsed_s
         )
         made.revisions.add(str(view.lapses[node].revision))
         made.cause = "suspension" if resumption.silent_ms else made.cause
         made.resumed[node], made.lapsed_s, made.resumed_s = resumption, lapsed_s, max(made.resumed_s, resumed_s)
         made.began_s, made.settled_s = min(made.began_s, began_s), max(made.settled_s, resumed_s)
-        made.waits_until_s = now_s + REPORT_WAIT_S + min(resumption.suspended_ms / 1000, MAX_SUSPICION_DELAY_S)
+        made.waits_until_s = now_s + RELATED_FAILURE_WAIT_S + min(resumption.suspended_ms / 1000, MAX_SUSPICION_DELAY_S)
         name = node_name(view, node)
         made.timeline.add(lapsed_s, name, "suspends")
         going_on = f", and lets {pluralize(len(resumption.frozen), 'group')} resume" if resumption.frozen else ""
         made.timeline.add(resumed_s, name, "resumes", frozen=going_on)
-        made.add_kills(view, node, resumption, lapsed_s)
+        made.add_killed_groups(view, node, resumption, lapsed_s)
         for group in (*resumption.frozen, *resumption.killed):
             if group in view.groups and group in view.assignments and group not in made.affected_groups:
                 number = view.assignments[group].record.number
@@ -261,7 +261,9 @@ class IncidentRecorder:
                 one.assigned_s = resumed_s
                 made.add_group(one)
                 if group in resumption.frozen or not is_out_of_service(view, group):
-                    restarted_s = 0.0 if group in resumption.frozen else restart_s(view, node, resumption, group)
+                    restarted_s = (
+                        0.0 if group in resumption.frozen else restart_duration_s(view, node, resumption, group)
+                    )
                     one.finish("online", resumed_s + restarted_s)
                     made.unsettled_groups.remove(group)
         self._open[made.id] = made
@@ -271,11 +273,13 @@ class IncidentRecorder:
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
-                known.add_kills(view, node, resumption, now_s - (resumption.ago_ms + resumption.suspended_ms) / 1000)
+                known.add_killed_groups(
+                    view, node, resumption, now_s - (resumption.ago_ms + resumption.suspended_ms) / 1000
+                )
                 if known.resumed.keys() >= set(known.lost):
                     known.cause = "suspension"
 
-    def _better_proof(self, view: ClusterView, record: MemberRecord, now_s: float) -> None:
+    def _add_proof_entry(self, view: ClusterView, record: MemberRecord, now_s: float) -> None:
         for known in self._open.values():
             if record.node in known.lost:
                 name = node_name(view, record.node)
@@ -307,7 +311,7 @@ class IncidentRecorder:
         owner = assigned.record.owner
         subject, detail = failing
         spec = view.groups[group].record
-        own_id = self._free_id(view.facts[(owner, group)].revision)
+        own_id = self._unused_id(view.facts[(owner, group)].revision)
         made = OpenIncident(own_id, "resource_failed", owner, detail, began_s, now_s, subject)
         name = node_name(view, owner)
         why = replace(status.gives_up, detail="") if detail and detail in status.gives_up.detail else status.gives_up
@@ -318,7 +322,7 @@ class IncidentRecorder:
         del self._failing[group]
         self._open[own_id] = made
 
-    def _free_id(self, revision: int) -> str:
+    def _unused_id(self, revision: int) -> str:
         """Return a unique incident id based on a store revision.
 
         One transaction can open several incidents: an owner can report several failed groups at once, and forming the
@@ -350,24 +354,24 @@ class IncidentRecorder:
     def _advance(self, view: ClusterView, known: OpenIncident, now_s: float, wall_s: float, groups: set[str]) -> None:
         for group in sorted(groups):
             affected_group = known.affected_groups[group]
-            if affected_group.movable_since_s is None and missing_proof(view, affected_group.group) is None:
+            if affected_group.movable_since_s is None and fencing_shortfall(view, affected_group.group) is None:
                 affected_group.movable_since_s = now_s
             for code in affected_group.update(view, now_s):
                 known.timeline.add_group_step(view, code, affected_group, len(known.affected_groups), now_s)
             if affected_group.done:
                 known.unsettled_groups.discard(group)
-        overdue = now_s >= known.began_s + MAX_OPEN_S
+        overdue = now_s >= known.began_s + MAX_INCIDENT_DURATION_S
         awaits_nodes = now_s < known.waits_until_s and known.awaits_report(view)
         if (known.unsettled_groups or awaits_nodes) and not overdue:
             return
         del self._open[known.id]
         self.ended[known.id], self._revisions[known.id] = known.record(view, now_s, wall_s), known.revisions
-        while len(self.ended) > ENDED_KEPT:
+        while len(self.ended) > MAX_UNWRITTEN_INCIDENTS:
             oldest = next(iter(self.ended))
             del self.ended[oldest], self._revisions[oldest]
 
 
-def _failed_before(view: ClusterView) -> dict[str, int]:
+def _already_failed_groups(view: ClusterView) -> dict[str, int]:
     return {
         group: known.record.number
         for group, known in view.assignments.items()
@@ -394,7 +398,7 @@ def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, s
 def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> bool:
     """Also True if the group failed soon after a failover that exceeded its failover limit."""
     limit = failover_limit(view, view.groups[now.group].record)
-    is_beyond = now.cause == "resource_failed" and len(counted_failovers(view, now)) > limit
+    is_beyond = now.cause == "resource_failed" and len(uncleared_failovers(view, now)) > limit
     failed = (one for one in _critical_statuses(view, now.group, status) if one.state in FAILED_STATES)
     return any(one.retries or (is_beyond and one.failed_at_s < now.at_s + BACKOFF_RESET_S) for one in failed)
 
@@ -404,7 +408,7 @@ def _critical_statuses(view: ClusterView, group: str, status: GroupStatus) -> li
     return [one for resource, one in status.resources.items() if resource in members and members[resource].critical]
 
 
-def _nodes(changed: list[str]) -> set[int]:
+def _changed_nodes(changed: list[str]) -> set[int]:
     found = (key.removeprefix(keys.MEMBER) for key in changed if key.startswith(keys.MEMBER))
     return {int(node) for node in found if node.isdigit()}
 

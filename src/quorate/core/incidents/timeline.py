@@ -9,7 +9,7 @@ from quorate.model.base import MutableState
 from quorate.model.monitoring.incident import IncidentGroup, IncidentOutcome, PhaseDurations
 from quorate.model.resources.workload import is_as_desired, wants_online
 
-SETTLED_AFTER_S = 5.0
+FINAL_OUTCOME_DELAY_S = 5.0
 """Seconds without a new placement decision after which a failed or on-hold group's outcome is considered final."""
 _UNINFORMATIVE = frozenset({"owner_lost", "excluded_this_round", "by_number"})
 """Reason codes that add nothing to an incident's summary."""
@@ -79,7 +79,7 @@ class AffectedGroup(MutableState):
             self.finish("offline", now_s, "the group should not be online any more")
         elif now.phase == "hold":
             self.on_hold_since_s = now_s if self.on_hold_since_s is None else self.on_hold_since_s
-            if now_s >= self.on_hold_since_s + SETTLED_AFTER_S:
+            if now_s >= self.on_hold_since_s + FINAL_OUTCOME_DELAY_S:
                 why = "; ".join(
                     format_past_reason(view, reason) for reason in now.reasons if reason.code not in _UNINFORMATIVE
                 )
@@ -91,7 +91,7 @@ class AffectedGroup(MutableState):
             if self.gave_up_s is None and self.owner not in (self.previous, *self.failed_on):
                 self.failed_on += (self.owner,)
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
-            if now_s >= self.gave_up_s + SETTLED_AFTER_S:
+            if now_s >= self.gave_up_s + FINAL_OUTCOME_DELAY_S:
                 self.finish("failed", self.gave_up_s, format_reason(view, status.gives_up))
         elif any(one.awaits_check for one in status.resources.values()):
             pass  # the group has started, but its health check has not passed yet

@@ -5,16 +5,16 @@
 
 from __future__ import annotations
 
-from quorate.core.failover.decide import decide
-from quorate.core.failover.limit import reason_to_leave
+from quorate.core.failover.decide import decide_group
+from quorate.core.failover.limit import requested_failover_reason
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.membership.quarantine import has_uncounted_failure, quarantine_of
-from quorate.core.membership.versions import incompatibility
+from quorate.core.membership.versions import incompatibility_reason
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_summary
-from quorate.core.quorum.votes import LIGHT_VOTERS, has_majority
+from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import GroupSpec, Reason, wants_online
@@ -27,13 +27,13 @@ def admission_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | 
     if view.node_intent(node).eviction is not None:
         return Reason(code="node_evicted_soon", node=node)
     join_request = view.authority.joins.get(node)
-    why = incompatibility(view, node, join_request.record.software) if join_request is not None else ""
+    why = incompatibility_reason(view, node, join_request.record.software) if join_request is not None else ""
     if why:
         return Reason(code="software_incompatible", node=node, detail=why)
     if has_uncounted_failure(view, node):
         return Reason(code="failure_not_counted", node=node)
     found = quarantine_of(view, node, wall_s)
-    if found is not None and not overrides_quarantine(view, node, wall_s):
+    if found is not None and not is_quarantine_overridden(view, node, wall_s):
         return Reason(code="node_quarantined", node=node, detail=f"{found.failures}")
     return None
 
@@ -43,7 +43,7 @@ def barred_nodes(view: ClusterView, wall_s: float) -> frozenset[int]:
     return frozenset(node for node in view.authority.joins if admission_obstacle(view, node, wall_s) is not None)
 
 
-def overrides_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
+def is_quarantine_overridden(view: ClusterView, node: int, wall_s: float) -> bool:
     """Return True if a quarantine is overridden, because quorum needs the node or a group is down without it."""
     voters = view.authority.voters
     if node in voters and not has_majority(voters, view.voters_up() - {node}):
@@ -60,7 +60,7 @@ def _lacks_vote_of(view: ClusterView, node: int) -> bool:
     Only a node that is up gets a vote, and after that loss it could no longer be admitted.
     """
     voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
-    has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_VOTERS)
+    has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_WITNESS_VOTERS)
     return bool(has_room and known and known.record.weight) and len(view.voters_up()) <= quorum_summary(view).needed
 
 
@@ -71,12 +71,13 @@ def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: flo
         return False
     for own in view.assigned_ids(group.id):
         now = view.assignments[own].record
-        if (lacking := missing_proof(view, own)) is not None:
+        if (lacking := fencing_shortfall(view, own)) is not None:
             return lacking.node == node  # its admission shows that nothing runs there
         is_left = (
-            now.phase in {"hold", "choose"} or reason_to_leave(view.group_status(now), view.intent(own)) is not None
+            now.phase in {"hold", "choose"}
+            or requested_failover_reason(view.group_status(now), view.intent(own)) is not None
         )
         if (view.owner_is_up(now) and not is_left) or maintenance_reason(view, own, now.owner, wall_s) is not None:
             return False
-    result = decide(PlacementState(view, wall_s), group, DecisionTime(wall_s))
+    result = decide_group(PlacementState(view, wall_s), group, DecisionTime(wall_s))
     return not result.decisions and HOLD_SETTING_CODES.isdisjoint(why.code for why in result.waits)

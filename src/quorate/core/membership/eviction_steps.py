@@ -10,14 +10,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from quorate.core.fencing.required_proof import groups_that_need_proof
-from quorate.core.membership.node_deletion import cleanup_writes, evicted_node, node_deletion_writes
+from quorate.core.fencing.required_proof import groups_needing_fencing
+from quorate.core.membership.node_deletion import cleanup_writes, eviction_tombstone, node_deletion_writes
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
 from quorate.core.quorum.votes import has_majority, majority_of
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_title
+from quorate.core.view.reasons import node_label
 from quorate.model import keys
 from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind
@@ -41,10 +41,10 @@ class EvictionCommit(LocalValue):
 
 EvictionStep = EvictionWait | EvictionCommit
 
-NOTHING_TO_DO: Final = EvictionWait()
+NO_EVICTION_STEP: Final = EvictionWait()
 
 
-def vote_obstacle(view: ClusterView, node: int) -> str:
+def vote_removal_obstacle(view: ClusterView, node: int) -> str:
     """Return the reason that blocks removing the node's etcd vote now; empty if nothing does.
 
     Votes that are being changed may or may not be in effect, so both cases are checked (decision 0014).
@@ -61,7 +61,7 @@ def vote_obstacle(view: ClusterView, node: int) -> str:
     needs_record = view.quorum_spec.model == "light_witness" and node in settled and len(others) == 1
     if needs_record and not may_continue_alone(view, min(others)):
         why = light_witness_problem(view) or "its record does not allow that"
-        return f"the light witness would not let {node_title(view, min(others))} continue alone: {why}"
+        return f"the light witness would not let {node_label(view, min(others))} continue alone: {why}"
     return ""
 
 
@@ -79,7 +79,7 @@ def pinned_resources(view: ClusterView, node: int) -> tuple[str, ...]:
     return tuple(sorted(view.resource_name(spec) for spec in specs if set(spec.possible_owners) == {node}))
 
 
-def may_leave(view: ClusterView, node: int) -> bool:
+def is_ready_for_eviction(view: ClusterView, node: int) -> bool:
     """Return True if the node's eviction was requested and the node may leave the cluster now.
 
     All groups must have left the node, unless the eviction is forced.
@@ -101,12 +101,12 @@ def next_eviction_step(
     known, intent = view.nodes.get(node), view.node_intents.get(node)
     coordinator = view.authority.coordinator
     if known is None or intent is None or intent.record.eviction is None or coordinator is None:
-        return NOTHING_TO_DO
+        return NO_EVICTION_STEP
     member_record = view.authority.members.get(node)
     if member_record is not None and member_record.record.state == "up":
-        return NOTHING_TO_DO  # a node that is up first leaves the cluster
+        return NO_EVICTION_STEP  # a node that is up first leaves the cluster
     spec = known.record
-    if groups_that_need_proof(view, node):
+    if groups_needing_fencing(view, node):
         return EvictionWait(f"groups wait for the proof that {with_kind(spec.name)} is off")
     guards: list[Guard] = [
         Unchanged(keys.COORDINATOR, coordinator.revision),
@@ -118,7 +118,7 @@ def next_eviction_step(
     if member is None and not spec.votes and not spec.vote_pending:
         writes, is_last = cleanup_writes(view, node, statuses, guards)
         if is_last:
-            writes += node_deletion_writes(view, spec, evicted_node(eviction, spec, at, at_s), guards)
+            writes += node_deletion_writes(view, spec, eviction_tombstone(eviction, spec, at, at_s), guards)
         return EvictionCommit(tuple(guards), tuple(writes), removes=is_last)
-    obstacle = vote_obstacle(view, node)
+    obstacle = vote_removal_obstacle(view, node)
     return EvictionWait(f"{with_kind(spec.name)} keeps its vote: {obstacle}" if obstacle else "")

@@ -10,7 +10,7 @@ which nodes may run resources.
 
 from __future__ import annotations
 
-from quorate.core.membership.quarantine import CLOCK_TOLERANCE_S, failures_of, has_uncounted_failure, is_rejoining
+from quorate.core.membership.quarantine import CLOCK_SKEW_TOLERANCE_S, failures_of, has_uncounted_failure, is_rejoining
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 
@@ -25,7 +25,7 @@ class ExpulsionBudget(LocalValue):
     """Wall-clock time at which the oldest node loss leaves the rate-limit window; 0 if there is none."""
 
     @property
-    def left(self) -> int:
+    def remaining_expulsions(self) -> int:
         """How many more nodes the cluster may declare down."""
         return max(self.limit - self.used, 0)
 
@@ -40,14 +40,14 @@ def expulsion_budget(view: ClusterView, wall_s: float) -> ExpulsionBudget | None
         at
         for node in view.node_failures
         for at in failures_of(view, node).expulsions
-        if -CLOCK_TOLERANCE_S <= wall_s - at < period_s and at > cluster.failover_resumed_at_s
+        if -CLOCK_SKEW_TOLERANCE_S <= wall_s - at < period_s and at > cluster.failover_resumed_at_s
     ]
     fresh = sum(1 for node in view.nodes if not is_rejoining(view, node) and has_uncounted_failure(view, node))
     until_s = min(counted) + period_s if counted else 0.0
     return ExpulsionBudget(cluster.expulsion_limit, len(counted) + fresh, period_s, until_s)
 
 
-def left(view: ClusterView, wall_s: float) -> int | None:
+def remaining_expulsions(view: ClusterView, wall_s: float) -> int | None:
     """Return how many more nodes may be declared down now; None if there is no limit."""
     found = expulsion_budget(view, wall_s)
-    return found.left if found is not None else None
+    return found.remaining_expulsions if found is not None else None

@@ -23,7 +23,7 @@ MAX_CLEANUP_BYTES: Final = 512 << 10
 """The maximum number of writes, and their approximate size, in one cleanup transaction. etcd allows more."""
 
 
-def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> EvictedNode:
+def eviction_tombstone(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> EvictedNode:
     """Return the tombstone of an evicted node, by which the cluster recognizes its machine later."""
     return EvictedNode(
         node=spec.node,

@@ -20,15 +20,15 @@ from quorate.model.base import LocalValue, encode
 from quorate.model.cluster.membership import NodeFailures
 from quorate.model.records import Guard, Put, Unchanged, guard
 
-PERIOD_S: Final = 3600.0
+FAILURE_WINDOW_S: Final = 3600.0
 """Sliding window in which a node's failures count toward quarantine, in seconds."""
 
-FAILURES_KEPT: Final = 64
+MAX_RECORDED_FAILURES: Final = 64
 
-CLOCK_TOLERANCE_S: Final = 300.0
+CLOCK_SKEW_TOLERANCE_S: Final = 300.0
 """The maximum expected skew between the wall clocks of two coordinators, in seconds."""
 
-FAILURE_PROOFS: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
+UNCLEAN_STOP_PROOFS: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
 """Values of `MemberRecord.proof` which mean that the node failed, rather than shut down cleanly."""
 
 
@@ -72,7 +72,7 @@ def quarantine_threshold(view: ClusterView) -> int:
     return view.cluster.record.quarantine_threshold if view.cluster is not None else 0
 
 
-def _counts(view: ClusterView) -> bool:
+def _counts_node_failures(view: ClusterView) -> bool:
     return quarantine_threshold(view) > 0 or (view.cluster is not None and view.cluster.record.expulsion_limit > 0)
 
 
@@ -83,7 +83,7 @@ def failures_of(view: ClusterView, node: int) -> NodeFailures:
 
 
 def _recent_failures(view: ClusterView, node: int, wall_s: float) -> list[float]:
-    return [at for at in failures_of(view, node).failures if -CLOCK_TOLERANCE_S <= wall_s - at < PERIOD_S]
+    return [at for at in failures_of(view, node).failures if -CLOCK_SKEW_TOLERANCE_S <= wall_s - at < FAILURE_WINDOW_S]
 
 
 def is_near_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
@@ -94,9 +94,9 @@ def is_near_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
 def has_uncounted_failure(view: ClusterView, node: int) -> bool:
     """Return True if the node's last incarnation ended in a failure that is not counted yet."""
     member = view.authority.members.get(node)
-    if member is None or member.record.state != "down" or member.record.proof not in FAILURE_PROOFS:
+    if member is None or member.record.state != "down" or member.record.proof not in UNCLEAN_STOP_PROOFS:
         return False
-    return _counts(view) and member.record.incarnation != failures_of(view, node).last_counted
+    return _counts_node_failures(view) and member.record.incarnation != failures_of(view, node).last_counted
 
 
 def is_rejoining(view: ClusterView, node: int) -> bool:
@@ -127,8 +127,10 @@ def failure_count_transaction(
         has_stopped = member.record.proof == "ended" and view.node_intent(node).stopping
         guards.append(guard(f"{keys.INTENT_NODE}{node}", view.node_intents.get(node)))
         if not (has_stopped or is_rejoining(view, node) or (is_victim and node in outage.heard)):
-            expulsions = (*expulsions, wall_s)[-FAILURES_KEPT:]
-        failures = failures_of(view, node).failures if is_victim or has_stopped else (*recent, wall_s)[-FAILURES_KEPT:]
+            expulsions = (*expulsions, wall_s)[-MAX_RECORDED_FAILURES:]
+        failures = (
+            failures_of(view, node).failures if is_victim or has_stopped else (*recent, wall_s)[-MAX_RECORDED_FAILURES:]
+        )
         made = NodeFailures(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
         guards.append(guard(key, known))
         guards += [Unchanged(keys.member(node), member.revision), *view.authority.eviction_guards(node)]
@@ -146,15 +148,15 @@ def quarantine_of(view: ClusterView, node: int, wall_s: float) -> Quarantine | N
     if (member := view.authority.members.get(node)) is not None and member.record.proof == "released":
         return None  # it was admitted after these failures, and has worked until its clean stop
     newest = max(failures)
-    count = sum(1 for at in failures if newest - at < PERIOD_S)
+    count = sum(1 for at in failures if newest - at < FAILURE_WINDOW_S)
     duration_s = view.cluster.record.quarantine_duration_s
     # If a clock was set back, the quarantine lasts only a little longer than its duration.
-    lasts = -CLOCK_TOLERANCE_S <= wall_s - newest < duration_s
+    lasts = -CLOCK_SKEW_TOLERANCE_S <= wall_s - newest < duration_s
     return Quarantine(count, newest + duration_s) if lasts and count >= limit else None
 
 
-def waiting_in_quarantine(view: ClusterView, wall_s: float) -> list[int]:
+def quarantined_joining_nodes(view: ClusterView, wall_s: float) -> list[int]:
     """Return the quarantined nodes that want to join and send heartbeats. A join request alone may be stale."""
     up = view.authority.up()
     asking = (node for node in sorted(view.authority.joins.keys() - up.keys()) if quarantine_of(view, node, wall_s))
-    return [node for node in asking if any(node in (view.authority.hears(other) or ()) for other in up)]
+    return [node for node in asking if any(node in (view.authority.reachable_peers(other) or ()) for other in up)]

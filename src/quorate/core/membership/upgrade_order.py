@@ -14,7 +14,7 @@ def pending_upgrade(view: ClusterView, node: int) -> str:
     return request.id if request.id != software_of(view, node).upgrade else ""
 
 
-def next_upgrade(view: ClusterView) -> int:
+def next_node_to_upgrade(view: ClusterView) -> int:
     """Return the node that may upgrade in place now; 0 if there is none.
 
     The oldest request goes first. No node may upgrade while another one restarts its etcd member.

@@ -10,7 +10,7 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.versions import Software
 from quorate.model.problems import Problem, error
 
-PROPERTY_LEVELS: Final = {
+PROPERTY_FUNCTIONAL_LEVELS: Final = {
     ("alert receiver", "alive_every_s"): 4,
     ("file_system", "disk_timeout_ms"): 4,
     ("postgresql", "verify_schedule"): 4,
@@ -55,13 +55,13 @@ def functional_level(view: ClusterView) -> int:
 
 def newer_properties(kind: str, names: Iterable[str], release: int) -> list[str]:
     """Return the properties in `names` that were added to the object kind or type `kind` after `release`."""
-    return [name for name in names if release < PROPERTY_LEVELS.get((kind, name), 0)]
+    return [name for name in names if release < PROPERTY_FUNCTIONAL_LEVELS.get((kind, name), 0)]
 
 
-def level_problems(view: ClusterView, kind: str, names: Iterable[str]) -> list[Problem]:
+def functional_level_problems(view: ClusterView, kind: str, names: Iterable[str]) -> list[Problem]:
     """Return a problem for each property in `names` that needs a higher functional level than the cluster's."""
     return [
-        error("property_needs_level", where=name, property=name, level=PROPERTY_LEVELS[kind, name])
+        error("property_needs_level", where=name, property=name, level=PROPERTY_FUNCTIONAL_LEVELS[kind, name])
         for name in newer_properties(kind, names, functional_level(view))
     ]
 
@@ -71,7 +71,7 @@ def version_to_install(view: ClusterView) -> str:
     return min(active_software(view), key=lambda software: software.release, default=Software()).version
 
 
-def incompatibility(view: ClusterView, node: int, offered: Software) -> str:
+def incompatibility_reason(view: ClusterView, node: int, offered: Software) -> str:
     """Return a message that says why a node with the software `offered` may not join; empty if it may."""
     level = functional_level(view)
     if offered.release < level:

@@ -14,16 +14,16 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
-MIN_INTERVAL_S: Final = 0.5
+MIN_ANNOUNCE_INTERVAL_S: Final = 0.5
 """Minimum interval between address announcements on one network. It doubles while no heartbeats arrive."""
-MAX_INTERVAL_S: Final = 10.0
-REFUSED_AFTER_S: Final = 30.0
+MAX_ANNOUNCE_INTERVAL_S: Final = 10.0
+DUPLICATE_ANNOUNCE_DELAY_S: Final = 30.0
 
 
 @dataclass(slots=True)
 class _Silence:
     since: float
-    gap_s: float = MIN_INTERVAL_S
+    gap_s: float = MIN_ANNOUNCE_INTERVAL_S
 
 
 class AnnouncementSchedule:
@@ -41,11 +41,11 @@ class AnnouncementSchedule:
         self._silences = {network: self._silences.get(network) or _Silence(now) for network in sorted(silent)}
         found = []
         for network, silence in self._silences.items():
-            waits = refused and now < silence.since + REFUSED_AFTER_S
+            waits = refused and now < silence.since + DUPLICATE_ANNOUNCE_DELAY_S
             last = self._announced_at.get(network)
             if not waits and (last is None or now >= last + silence.gap_s):
                 again = last is not None and last >= silence.since
-                silence.gap_s = min(2 * silence.gap_s, MAX_INTERVAL_S) if again else silence.gap_s
+                silence.gap_s = min(2 * silence.gap_s, MAX_ANNOUNCE_INTERVAL_S) if again else silence.gap_s
                 self._announced_at[network] = now
                 found.append(network)
         return tuple(found)

@@ -36,7 +36,7 @@ def path_report_delay_s(view: ClusterView, node: int, timings: Timings) -> float
 def find_blocked_pairs(view: ClusterView) -> frozenset[NodePair]:
     """Return each (receiver, sender) pair of live nodes whose heartbeats arrive on no network."""
     up = view.authority.up()
-    received_by_node = {node: _received(view, node) for node in up if view.authority.hears(node) is not None}
+    received_by_node = {node: _received(view, node) for node in up if view.authority.reachable_peers(node) is not None}
     return frozenset(
         (node, other)
         for node, received in received_by_node.items()
@@ -48,14 +48,14 @@ def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
     """Return a (coordinator, node) pair for each joining node that exchanges no heartbeats with the coordinator."""
     coordinator = view.authority.coordinator
     leader = coordinator.record.node if coordinator is not None else 0
-    heard = view.authority.hears(leader)
+    heard = view.authority.reachable_peers(leader)
     if heard is None:
         return frozenset()
     passing = heard - one_way_peers(view, leader)
     return frozenset((leader, node) for node in view.authority.joins.keys() - view.authority.up().keys() - passing)
 
 
-def possibly_down(view: ClusterView) -> frozenset[int]:
+def possibly_down_nodes(view: ClusterView) -> frozenset[int]:
     """Return the suspected nodes that are not declared down only because the rate limit for that is reached."""
     if view.authority.expulsions_left != 0:
         return frozenset()

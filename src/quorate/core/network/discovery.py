@@ -1,6 +1,6 @@
 """Discover the networks that connect the nodes, from their network adapter statuses (behaviours 01 §5.5).
 
-`discover` compares the statuses with the stored records, and returns the records that must be written. No network or
+`discover_networks` compares the statuses with the stored records, and returns the records that must be written. No network or
 address is ever deleted: the last known address of a node is the best guess for its next one.
 """
 
@@ -21,7 +21,7 @@ from quorate.model.cluster.topology import AdapterStatus, NetworkRole, NetworkSp
 Subnet = ipaddress.IPv4Network | ipaddress.IPv6Network
 Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
-MIN_NODES: Final = 2
+MIN_NODES_PER_NETWORK: Final = 2
 """How many nodes need distinct addresses in a subnet before it is registered as a cluster network.
 
 The bridge of a container engine has the same subnet, and even the same address, on every machine, but does not
@@ -140,7 +140,7 @@ def heartbeat_intervals_of(
     return peer_timings_of(heartbeat_settings_of(cluster), node, locations_of(nodes, quiet))
 
 
-def discover(view: ClusterView) -> DiscoveryResult:
+def discover_networks(view: ClusterView) -> DiscoveryResult:
     """Compare the nodes' reported addresses with the stored ones; return the network and node specs to update."""
     if view.cluster is None:
         return DiscoveryResult()
@@ -152,10 +152,10 @@ def discover(view: ClusterView) -> DiscoveryResult:
         sighting = sightings[subnet]
         if any(_overlap(subnet, prefix) for spec in networks.values() for prefix in spec.prefixes):
             continue
-        dual_stack = _other_family(subnet, sighting, networks)
+        dual_stack = _dual_stack_network(subnet, sighting, networks)
         if dual_stack is not None:
             networks[dual_stack.id] = replace(dual_stack, prefixes=(*dual_stack.prefixes, str(subnet)))
-        elif len(set(sighting.addresses.values())) == len(sighting.addresses) >= MIN_NODES:
+        elif len(set(sighting.addresses.values())) == len(sighting.addresses) >= MIN_NODES_PER_NETWORK:
             made = NetworkSpec(
                 id=network_id(cluster, str(subnet)),
                 name=_free_name(spec.name for spec in networks.values()),
@@ -164,7 +164,7 @@ def discover(view: ClusterView) -> DiscoveryResult:
             )
             networks[made.id] = made
     changed = tuple(spec for spec in networks.values() if known.get(spec.id) != spec)
-    return DiscoveryResult(changed, _moved_nodes(view, networks.values()))
+    return DiscoveryResult(changed, _nodes_with_new_addresses(view, networks.values()))
 
 
 def network_id(cluster: ClusterSpec, prefix: str) -> str:
@@ -208,7 +208,7 @@ def _overlap(subnet: Subnet, prefix: str) -> bool:
     return subnet.version == other.version and subnet.overlaps(other)
 
 
-def _other_family(subnet: Subnet, sighting: _Sighting, networks: Mapping[str, NetworkSpec]) -> NetworkSpec | None:
+def _dual_stack_network(subnet: Subnet, sighting: _Sighting, networks: Mapping[str, NetworkSpec]) -> NetworkSpec | None:
     for spec in networks.values():
         prefixes = {ipaddress.ip_network(prefix) for prefix in spec.prefixes}
         if all(prefix.version != subnet.version for prefix in prefixes) and all(
@@ -223,7 +223,7 @@ def _free_name(taken: Iterable[str]) -> str:
     return next(name for number in range(1, len(used) + 2) if (name := f"network_{number}") not in used)
 
 
-def _moved_nodes(view: ClusterView, networks: Iterable[NetworkSpec]) -> tuple[NodeSpec, ...]:
+def _nodes_with_new_addresses(view: ClusterView, networks: Iterable[NetworkSpec]) -> tuple[NodeSpec, ...]:
     changed: list[NodeSpec] = []
     networks = list(networks)
     for node, known in sorted(view.nodes.items()):

@@ -12,7 +12,7 @@ from typing import Final
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Peer
 
-MISSED_LIMIT = 2
+MAX_MISSED_HEARTBEATS = 2
 """A path gets the shorter timeout once it has missed this many heartbeats that another network delivered."""
 _SIGNIFICANT_FIELDS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard", "suspended")
 """Getter for the heartbeat fields whose change is significant."""
@@ -59,7 +59,7 @@ class PeerMonitor:
             self._latest_heartbeats[heartbeat.sender] = _PeerHeartbeat(
                 heartbeat, now, session, {network: (now, heartbeat.serial)}
             )
-            self._forget_previous(heartbeat.sender)
+            self._prune_old_incarnations(heartbeat.sender)
             return True
         peer_heartbeat.by_network[network] = (now, heartbeat.serial)
         was_silent = peer_heartbeat.silent_s(now) >= self._suspicion_s(heartbeat.sender)
@@ -69,7 +69,7 @@ class PeerMonitor:
         old, peer_heartbeat.heartbeat = peer_heartbeat.heartbeat, heartbeat
         return was_silent or _SIGNIFICANT_FIELDS(old) != _SIGNIFICANT_FIELDS(heartbeat)
 
-    def _forget_previous(self, sender: Peer) -> None:
+    def _prune_old_incarnations(self, sender: Peer) -> None:
         incarnations = [peer for peer in self._latest_heartbeats if peer.node == sender.node]
         for peer in incarnations[:-2]:
             del self._latest_heartbeats[peer]
@@ -92,7 +92,7 @@ class PeerMonitor:
         self._watched = {peer: min(now, self._last(peer) + for_s) for peer in self._watched}
         self._due = 0.0
 
-    def silent_peers(self, now: float) -> tuple[Peer, ...]:
+    def unreachable_peers(self, now: float) -> tuple[Peer, ...]:
         """Return the monitored peers whose heartbeats have been missing on all networks for the suspicion timeout."""
         return tuple(peer for peer in self._watched if now - self._last(peer) >= self._suspicion_s(peer))
 
@@ -143,6 +143,6 @@ class PeerMonitor:
             network: at
             for network, (at, serial) in peer_heartbeat.by_network.items()
             if now - max(at, peer_heartbeat.excused_until)
-            < (pace.suspicion_s if newest - serial < MISSED_LIMIT else pace.path_timeout_s)
+            < (pace.suspicion_s if newest - serial < MAX_MISSED_HEARTBEATS else pace.path_timeout_s)
         }
         return tuple(sorted(fresh, key=lambda network: -fresh[network]))

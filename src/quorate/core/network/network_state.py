@@ -41,7 +41,7 @@ def network_status(view: ClusterView, network: NetworkSpec) -> NetworkStatus:
     interfaces = [made for node in sorted(view.nodes) if (made := _interface(view, view.nodes[node].record, network))]
     members = view.authority.up()
     up = {i.node: i for i in interfaces if i.node in members}
-    reached = _reached(view, network, up)
+    reached = _two_way_peers(view, network, up)
     states = _interface_states(up, reached)
     shown = tuple(
         NetworkInterface(
@@ -92,7 +92,7 @@ def _has_link(view: ClusterView, interface: NetworkInterface) -> bool:
     return not has_reported or not interface.address or ipaddress.ip_address(interface.address).is_loopback
 
 
-def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] | None:
+def _reported_peers(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] | None:
     """Return the peers whose heartbeats `node` receives on the network, plus newer members; None if unreported."""
     known = view.paths.get(node)
     member = view.authority.members.get(node)
@@ -104,9 +104,11 @@ def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] 
     return None if row is None else (*row, *newer)
 
 
-def _reached(view: ClusterView, network: NetworkSpec, up: Mapping[int, NetworkInterface]) -> dict[int, frozenset[int]]:
+def _two_way_peers(
+    view: ClusterView, network: NetworkSpec, up: Mapping[int, NetworkInterface]
+) -> dict[int, frozenset[int]]:
     linked = {node for node, interface in up.items() if _has_link(view, interface)}
-    rows = {node: _row(view, network, node) if network.carries_heartbeats else None for node in linked}
+    rows = {node: _reported_peers(view, network, node) if network.carries_heartbeats else None for node in linked}
     hears = {node: (linked if row is None else linked.intersection(row)) - {node} for node, row in rows.items()}
     return {node: frozenset(other for other in hears.get(node, ()) if node in hears[other]) for node in up}
 

@@ -10,10 +10,10 @@ from typing import Final
 
 from quorate.core.authority.messages import Report
 from quorate.core.authority.step_context import peer_of
-from quorate.core.network.blocked_heartbeats import possibly_down
+from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.view.cluster_view import ClusterView
 
-SLOW_STOP_S: Final = 2.0
+STUCK_STOP_THRESHOLD_S: Final = 2.0
 """Seconds after lease expiry from which a node that is still stopping resources reports itself as stuck."""
 
 
@@ -31,7 +31,9 @@ def nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int
         if heard := [one for one in known if not one.silent]:
             is_gone = not any(one.up and one.peer == peer_of(record) for one in heard)
         else:
-            is_gone = other in possibly_down(view) or (not known and (has_restarted or record.suspicion is not None))
+            is_gone = other in possibly_down_nodes(view) or (
+                not known and (has_restarted or record.suspicion is not None)
+            )
         if is_gone:
             found.add(other)
     return found
@@ -39,7 +41,7 @@ def nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int
 
 def stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
     """Return the nodes that lost their lease a while ago, and have not finished stopping their resources."""
-    found = {node} if report.is_ending and report.now - report.lease_until >= SLOW_STOP_S else set()
+    found = {node} if report.is_ending and report.now - report.lease_until >= STUCK_STOP_THRESHOLD_S else set()
     for one in report.heard:
         if one.up or one.silent or one.ended == one.peer.incarnation or one.peer.node in view.authority.joins:
             continue
@@ -49,7 +51,7 @@ def stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> frozen
     return frozenset(found)
 
 
-def silent_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
+def unreachable_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
     """Return the other nodes that are recorded as up, but whose heartbeats do not arrive at `node`."""
     heard = {one.peer for one in report.heard if not one.silent}
     return frozenset(other for other, known in view.authority.up().items() if peer_of(known.record) not in heard) - {

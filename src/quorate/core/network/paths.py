@@ -21,15 +21,15 @@ from typing import NamedTuple
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 
-LOSS_WINDOW = 64
+LOSS_WINDOW_HEARTBEATS = 64
 """The number of recent heartbeats over which a path's loss rate is measured."""
-SMOOTHING = 8
+RTT_SMOOTHING_DIVISOR = 8
 """Divisor of the moving average of round-trip times: a new sample has a weight of 1/8 (RFC 6298)."""
-MTU_PROBE_EVERY = 8
+HEARTBEATS_PER_MTU_PROBE = 8
 """An MTU-sized probe datagram is sent once in this many heartbeats."""
-LARGE_MISSED_LIMIT = 3 * MTU_PROBE_EVERY
+MTU_PROBE_LOSS_THRESHOLD = 3 * HEARTBEATS_PER_MTU_PROBE
 """After more heartbeats than this without an MTU probe, a path is reported as dropping large packets."""
-MAX_HISTORY = 40
+MAX_HEARTBEAT_HISTORY = 40
 """The maximum number of heartbeats recorded for diagnosing a lost path (RouteHistoryLength)."""
 
 
@@ -64,7 +64,7 @@ def has_path_recovered(before: Iterable[PathState], now: Iterable[PathState]) ->
     return any(path.heard and (path.node, path.network) in lost for path in now)
 
 
-def best_networks_first(node: int, networks: Iterable[str], paths: Iterable[PathState]) -> list[str]:
+def rank_networks(node: int, networks: Iterable[str], paths: Iterable[PathState]) -> list[str]:
     """Return the networks in the order in which a connection to `node` should try them.
 
     Networks that work come first. The next ones are networks without heartbeats, whose state is not known. Then come
@@ -86,8 +86,8 @@ class _Path:
     since: float
     at: float = 0.0
     first_serial: int = 0
-    serials: deque[int] = field(default_factory=lambda: deque(maxlen=LOSS_WINDOW))
-    last: deque[tuple[int, float]] = field(default_factory=lambda: deque(maxlen=MAX_HISTORY))
+    serials: deque[int] = field(default_factory=lambda: deque(maxlen=LOSS_WINDOW_HEARTBEATS))
+    last: deque[tuple[int, float]] = field(default_factory=lambda: deque(maxlen=MAX_HEARTBEAT_HISTORY))
     round_trip_s: float = -1.0
     received_at: float = 0.0
     since_large: int = 0
@@ -98,7 +98,7 @@ class _Path:
 
     @property
     def carries_large(self) -> bool:
-        return self.peer_gets_large and self.since_large <= LARGE_MISSED_LIMIT
+        return self.peer_gets_large and self.since_large <= MTU_PROBE_LOSS_THRESHOLD
 
 
 class PeerPaths:
@@ -122,7 +122,7 @@ class PeerPaths:
     def _silent_s(self, node: int, heard_at: float, now: float) -> float:
         return max(0.0, now - max(heard_at, self._excused_until.get(node, 0.0)))
 
-    def _expected(self) -> Iterator[tuple[int, str, _Path]]:
+    def _active_paths(self) -> Iterator[tuple[int, str, _Path]]:
         nodes = sorted(self._networks.keys() - self._resting)
         return ((node, network, self._paths[node, network]) for node in nodes for network in self._networks[node])
 
@@ -174,18 +174,18 @@ class PeerPaths:
         """Return True if a path is not lost yet, but its heartbeats are so late that routes may have to move."""
         return any(
             not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_timeout_s
-            for node, _, path in self._expected()
+            for node, _, path in self._active_paths()
         )
 
     def carry_large_packets(self, node: int) -> bool:
         """Return True if no MTU probe from `node` is overdue, and all working paths carry large packets."""
-        if any(self._paths[node, network].since_large > MTU_PROBE_EVERY for network in self._networks[node]):
+        if any(self._paths[node, network].since_large > HEARTBEATS_PER_MTU_PROBE for network in self._networks[node]):
             return False
         return all(path.lost or path.carries_large for path in self._paths.values())
 
     def silent_networks(self, now: float) -> frozenset[str]:
         """Return the networks on which no datagram of any peer has arrived for half of the suspicion time."""
-        expected = list(self._expected())
+        expected = list(self._active_paths())
         alive = {
             network
             for node, network, path in expected
@@ -203,7 +203,7 @@ class PeerPaths:
     def receives_large_packets(self, node: int, network: str) -> bool:
         """Return True if large datagrams of the peer `node` arrive on `network`."""
         path = self._paths.get((node, network))
-        return path is None or path.since_large <= LARGE_MISSED_LIMIT
+        return path is None or path.since_large <= MTU_PROBE_LOSS_THRESHOLD
 
     def loses_large_packets(self, node: int, network: str) -> bool:
         """Return True if the path to `node` over `network` loses large packets in at least one direction."""
@@ -215,12 +215,12 @@ class PeerPaths:
         path = self._paths.get((node, network))
         if path is not None and round_trip_s >= 0:
             old = path.round_trip_s
-            path.round_trip_s = round_trip_s if old < 0 else old + (round_trip_s - old) / SMOOTHING
+            path.round_trip_s = round_trip_s if old < 0 else old + (round_trip_s - old) / RTT_SMOOTHING_DIVISOR
 
     def detect_lost_paths(self, now: float) -> bool:
         """Mark paths without heartbeats for the suspicion timeout as lost. Return True if any is newly lost."""
         found = False
-        for node, _, path in self._expected():
+        for node, _, path in self._active_paths():
             if (
                 not path.lost
                 and self._silent_s(node, max(path.at, path.since), now) >= self._paces.of(node).suspicion_s
@@ -271,10 +271,14 @@ class PeerPaths:
         heartbeat_s = self._paces.of(node).heartbeat_s
         if not path.serials:
             expected = int((now - path.since) / heartbeat_s)
-            return (min(expected, LOSS_WINDOW), min(expected, LOSS_WINDOW)) if expected > 1 else (0, 0)
+            return (
+                (min(expected, LOSS_WINDOW_HEARTBEATS), min(expected, LOSS_WINDOW_HEARTBEATS))
+                if expected > 1
+                else (0, 0)
+            )
         overdue = max(0, int(self._silent_s(node, last_at, now) / heartbeat_s) - 1)
         newest = self._newest[node] + overdue
-        oldest = max(path.first_serial, newest - LOSS_WINDOW + 1)
+        oldest = max(path.first_serial, newest - LOSS_WINDOW_HEARTBEATS + 1)
         came = len({serial for serial in path.serials if oldest <= serial <= newest})
         expected = newest - oldest + 1
         return expected, max(0, expected - came)

@@ -17,7 +17,7 @@ from collections.abc import Set as AbstractSet
 from quorate.core.authority.messages import Heartbeat, Order, Peer
 
 
-class RestingPeers:
+class HeartbeatPauseTracker:
     """Tracks the peers whose heartbeats are currently paused. Times are seconds since this node booted."""
 
     def __init__(self, node: int, ignore_silence: Callable[[Peer, float], None]) -> None:
@@ -32,7 +32,7 @@ class RestingPeers:
     def __contains__(self, node: int) -> bool:
         return node in self._resting
 
-    def may_rest(self, order: Order, peer: Peer) -> bool:
+    def may_pause(self, order: Order, peer: Peer) -> bool:
         """Return True if heartbeats with `peer` may pause: the daemon allows it, and neither node is coordinator."""
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
@@ -46,36 +46,36 @@ class RestingPeers:
         if newest is None or newest.sender != heartbeat.sender or newest.sent_at < heartbeat.sent_at:
             missing = set(networks)
             self._awaited[node] = heartbeat, missing
-            self.wake(node, now)
+            self.resume(node, now)
         elif heartbeat.sent_at < newest.sent_at:
             return False
         was_last = missing == {network}
         missing.discard(network)
         return was_last and self._node in heartbeat.heard
 
-    def rest(self, peer: Peer, until: float) -> None:
+    def pause(self, peer: Peer, until: float) -> None:
         """Pause the heartbeats with `peer`. They are due to be requested again at `until`."""
         self._resting[peer.node] = peer, until
         self._ignore_silence(peer, float("inf"))
 
-    def wake(self, node: int, now: float) -> None:
+    def resume(self, node: int, now: float) -> None:
         """End the heartbeat pause with `node` and restart its timeout. The caller must send heartbeats to it."""
         if (found := self._resting.pop(node, None)) is not None:
             self._ignore_silence(found[0], now)
 
-    def wake_if_due(self, node: int, now: float) -> None:
+    def resume_if_due(self, node: int, now: float) -> None:
         """Resume the heartbeats with `node` if its pause has ended."""
         if node in self._resting and self._resting[node][1] <= now:
-            self.wake(node, now)
+            self.resume(node, now)
 
     def apply_order(self, order: Order, now: float) -> bool:
         """Resume heartbeats with peers that the daemon's new order does not let pause. Return True if there are any."""
-        needed = [node for node, (peer, _) in self._resting.items() if not self.may_rest(order, peer)]
+        needed = [node for node, (peer, _) in self._resting.items() if not self.may_pause(order, peer)]
         for node in needed:
-            self.wake(node, now)
+            self.resume(node, now)
         return bool(needed)
 
-    def wake_on_fault(self, working: AbstractSet[object]) -> None:
+    def resume_on_fault(self, working: AbstractSet[object]) -> None:
         """End all heartbeat pauses if anything has left the set `working`: one fault often affects several paths."""
         previous, self._working = self._working, working
         if not previous <= working:

@@ -42,7 +42,7 @@ class RouteSelector:
         if current is not None and not usable:
             return ()
         ranked = sorted(usable, key=lambda network: (self.metrics.get(network, 0), network))
-        if current in usable and not self._is_better(node, ranked[0], current, now):
+        if current in usable and not self._is_stably_better(node, ranked[0], current, now):
             return ()
         return tuple(dict.fromkeys(network for network in (*ranked, *networks) if network != current))
 
@@ -51,7 +51,7 @@ class RouteSelector:
         self.chosen[node] = network
         self._better_since.pop(node, None)
 
-    def _is_better(self, node: int, best: str, current: str | None, now: float) -> bool:
+    def _is_stably_better(self, node: int, best: str, current: str | None, now: float) -> bool:
         if best == current:
             self._better_since.pop(node, None)
             return False

@@ -24,7 +24,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-CLAIM_KEPT_S: Final = 5.0
+DUPLICATE_NODE_EXPIRY_S: Final = 5.0
 """Two machines that claim one node are reported as duplicates until one has sent nothing for this long."""
 
 
@@ -57,7 +57,7 @@ class SenderIdentity(NamedTuple):
 UNKNOWN_SENDER: Final = SenderIdentity("", "")
 
 
-class Receipt(NamedTuple):
+class HeartbeatVerdict(NamedTuple):
     """Result of validating a heartbeat datagram: whether it shows the peer alive, and needs a reply."""
 
     proves_peer_alive: bool
@@ -146,19 +146,19 @@ class PeerSessions:
         network: str,
         now: float,
         suspicion_s: float,
-    ) -> Receipt:
+    ) -> HeartbeatVerdict:
         """Validate a heartbeat from `node` against replay. `suspicion_s` is the maximum age of a valid one."""
         peer = self._peers.setdefault(node, _Peer())
         if envelope.session == peer.current:
             session = peer.sessions[peer.current]
             if not self._is_new(envelope, session, network):
-                return Receipt(proves_peer_alive=False, needs_reply=False)
+                return HeartbeatVerdict(proves_peer_alive=False, needs_reply=False)
             session.received[network] = (sent_at, now)
             if not self._is_fresh(envelope, now, suspicion_s):
-                return Receipt(proves_peer_alive=False, needs_reply=False)
+                return HeartbeatVerdict(proves_peer_alive=False, needs_reply=False)
             self._proved(session, envelope, sender_identity, now)
-            return Receipt(proves_peer_alive=True, needs_reply=False)
-        return self._from_another(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
+            return HeartbeatVerdict(proves_peer_alive=True, needs_reply=False)
+        return self._check_other_session(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
 
     def accept_acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
         """Return True if an acknowledgement from `node` is no replay, and comes from its accepted session.
@@ -184,7 +184,9 @@ class PeerSessions:
 
     @staticmethod
     def _is_fresh(envelope: Envelope, now: float, suspicion_s: float) -> bool:
-        return _is_echo(envelope, now) and now - envelope.echo_sent_at - envelope.echo_held_us / 1e6 <= suspicion_s
+        return (
+            _has_valid_echo(envelope, now) and now - envelope.echo_sent_at - envelope.echo_held_us / 1e6 <= suspicion_s
+        )
 
     @staticmethod
     def _proved(session: _Session, envelope: Envelope, sender_identity: SenderIdentity, now: float) -> None:
@@ -192,7 +194,7 @@ class PeerSessions:
         session.first_proved_at = session.first_proved_at or now
         session.echoed = max(session.echoed, envelope.echo_sent_at)
 
-    def _from_another(
+    def _check_other_session(
         self,
         peer: _Peer,
         envelope: Envelope,
@@ -202,7 +204,7 @@ class PeerSessions:
         network: str,
         now: float,
         suspicion_s: float,
-    ) -> Receipt:
+    ) -> HeartbeatVerdict:
         current = peer.sessions.get(peer.current)
         current_is_alive = current is not None and now - current.proved_at <= self._required_silence_s(
             peer, envelope, now, suspicion_s
@@ -210,13 +212,13 @@ class PeerSessions:
         refused = (
             current_is_alive and current is not None and sender_identity.boot_id != current.sender_identity.boot_id
         )
-        proved = envelope.to_session == self.own and _is_echo(envelope, now)
+        proved = envelope.to_session == self.own and _has_valid_echo(envelope, now)
         proved = fresh = proved and now - envelope.echo_sent_at <= suspicion_s
         if proved and current is not None and envelope.echo_sent_at <= current.echoed:
             # The datagram was on its way when the next session proved itself, or both sessions echo the same heartbeat.
             # So the datagram does not prove that its session is the newer one.
             if not refused:
-                return Receipt(proves_peer_alive=False, needs_reply=False)
+                return HeartbeatVerdict(proves_peer_alive=False, needs_reply=False)
             proved = False
         if not proved:
             if refused and fresh:
@@ -232,7 +234,7 @@ class PeerSessions:
                     peer.claimed_at = now
             elif refused and _is_claimed_twice(peer, now) and self._is_new_of_refused(peer, envelope, network):
                 peer.claimed_at = now  # the refused session is still alive, although no reply reaches it
-            return Receipt(proves_peer_alive=False, needs_reply=envelope.reply == 0, refused=refused)
+            return HeartbeatVerdict(proves_peer_alive=False, needs_reply=envelope.reply == 0, refused=refused)
         session = peer.sessions.setdefault(envelope.session, _Session())
         self._proved(session, envelope, sender_identity, now)
         session.received[network] = (sent_at, now)
@@ -246,7 +248,7 @@ class PeerSessions:
                 peer.claimed_at = now
             if (twice or refused) and not self._prefers(node, session, current):
                 session.refused = True
-                return Receipt(proves_peer_alive=False, needs_reply=envelope.reply == 0, refused=True)
+                return HeartbeatVerdict(proves_peer_alive=False, needs_reply=envelope.reply == 0, refused=True)
         if current is not None:
             current.replaced = True
         session.refused = False
@@ -254,9 +256,9 @@ class PeerSessions:
         peer.sessions = {
             number: one
             for number, one in peer.sessions.items()
-            if number == peer.current or now - one.proved_at <= CLAIM_KEPT_S
+            if number == peer.current or now - one.proved_at <= DUPLICATE_NODE_EXPIRY_S
         }
-        return Receipt(proves_peer_alive=envelope.to_session == self.own, needs_reply=envelope.reply < 2)
+        return HeartbeatVerdict(proves_peer_alive=envelope.to_session == self.own, needs_reply=envelope.reply < 2)
 
     def _is_new_of_refused(self, peer: _Peer, envelope: Envelope, network: str) -> bool:
         session = peer.sessions.get(envelope.session)
@@ -270,7 +272,7 @@ class PeerSessions:
         """
         session = peer.sessions.get(envelope.session)
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
-        return max(suspicion_s, CLAIM_KEPT_S) if waits else suspicion_s
+        return max(suspicion_s, DUPLICATE_NODE_EXPIRY_S) if waits else suspicion_s
 
     def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
         """Return True if `other` must replace the live `current` session, because etcd has its incarnation."""
@@ -281,9 +283,9 @@ class PeerSessions:
         )
 
 
-def _is_echo(envelope: Envelope, now: float) -> bool:
+def _has_valid_echo(envelope: Envelope, now: float) -> bool:
     return 0.0 < envelope.echo_sent_at <= now
 
 
 def _is_claimed_twice(peer: _Peer, now: float) -> bool:
-    return peer.claimed_at is not None and now - peer.claimed_at <= CLAIM_KEPT_S
+    return peer.claimed_at is not None and now - peer.claimed_at <= DUPLICATE_NODE_EXPIRY_S

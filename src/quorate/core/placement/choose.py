@@ -49,7 +49,7 @@ def rank_nodes(
     shows the best node for a preemption.
     """
     able, against, applied, order = _ordered(state, group, mode, owner, without, runs=None, room=room)
-    candidates = tuple(Candidate(able[at], _why(applied, able, order, rank)) for rank, at in enumerate(order))
+    candidates = tuple(Candidate(able[at], _rank_reason(applied, able, order, rank)) for rank, at in enumerate(order))
     return Placement(candidates, tuple(against))
 
 
@@ -67,7 +67,7 @@ def choose_node(
     `runs` says whether the group will run there; by default its desired state decides.
     """
     able, against, applied, order = _ordered(state, group, mode, owner, without, runs=runs, room=True)
-    best = Candidate(able[order[0]], _why(applied, able, order, 0)) if order else None
+    best = Candidate(able[order[0]], _rank_reason(applied, able, order, 0)) if order else None
     return best, tuple(against)
 
 
@@ -92,7 +92,7 @@ def _ordered(
     return able, against, applied, order
 
 
-def _why(applied: list[RankingRule], able: list[int], order: list[int], rank: int) -> Reason:
+def _rank_reason(applied: list[RankingRule], able: list[int], order: list[int], rank: int) -> Reason:
     """Return the rule by which the best candidate beats the second, or by which another loses to the best."""
     at = order[rank]
     node = able[at]

@@ -18,22 +18,26 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.eligibility.checks import missing_label
-from quorate.core.eligibility.missing_types import awaited_type, missing_type, types_to_check
-from quorate.core.eligibility.unit_control import missing_unit, units_of
+from quorate.core.eligibility.missing_types import missing_type_reason, types_to_check, unreported_type_reason
+from quorate.core.eligibility.unit_control import missing_unit_reason, units_of
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
 from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EVACUATION_CODES, PlacementState
-from quorate.core.view.clones import instance_obstacle, serving_nodes
+from quorate.core.view.clones import instance_obstacle, nodes_with_required_instances
 from quorate.core.view.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online
 
-INSTANCE_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
+CLONE_INSTANCE_REASON_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
 """Reason codes that exclude a node because a clone instance that the group needs is not healthy there."""
-OTHER_GROUP_CODES: Final = INSTANCE_CODES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
+INTER_GROUP_REASON_CODES: Final = CLONE_INSTANCE_REASON_CODES | {
+    "lacks_capacity",
+    "anti_affinity",
+    "companions_elsewhere",
+}
 """Reason codes that exclude a node because of other groups, and so can clear when those move."""
-CONSTRAINT_CODES: Final = OTHER_GROUP_CODES | {
+CONSTRAINT_REASON_CODES: Final = INTER_GROUP_REASON_CODES | {
     "not_possible_owner",
     "label_missing",
     "type_awaited",
@@ -116,12 +120,12 @@ def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozens
     return frozenset(
         node
         for node, load in placement_state.occupancy.nodes()
-        if not _is_emptied(placement_state, node)
+        if not _is_evacuating(placement_state, node)
         and any(load.classes[entry] > (node == home and entry in brings) for entry in entries)
     )
 
 
-def _is_emptied(placement_state: PlacementState, node: int) -> bool:
+def _is_evacuating(placement_state: PlacementState, node: int) -> bool:
     """Return True if `node` is being evacuated. Affinity ignores such a node, so that one group can go first."""
     found = placement_state.barred.get(node)
     return found is not None and found.code in EVACUATION_CODES
@@ -212,7 +216,7 @@ def requirements_of(
         any(spec.is_replicated for spec in members.values()),
         runs and reads_replicas(placement_state.view, group),
         affinity_nodes(placement_state, group) if runs and group.affinity_enforced else frozenset(),
-        serving_nodes(placement_state.view, group) if runs and group.needs_copy_of else None,
+        nodes_with_required_instances(placement_state.view, group) if runs and group.needs_copy_of else None,
         runs and room and bool(group.demand),
     )
 
@@ -225,11 +229,20 @@ def violated_constraint(
         return possible_owner_violation(placement_state, group, node) or Reason(code="copy_stays", node=node)
     if requirements.labels and (found := missing_label(placement_state.view, requirements.labels, node)) is not None:
         return found
-    if requirements.units and (found := missing_unit(placement_state.view, node, requirements.units)) is not None:
+    if (
+        requirements.units
+        and (found := missing_unit_reason(placement_state.view, node, requirements.units)) is not None
+    ):
         return found
-    if requirements.types and (found := missing_type(placement_state.view, node, requirements.types)) is not None:
+    if (
+        requirements.types
+        and (found := missing_type_reason(placement_state.view, node, requirements.types)) is not None
+    ):
         return found
-    if requirements.types and (found := awaited_type(placement_state.view, node, requirements.types)) is not None:
+    if (
+        requirements.types
+        and (found := unreported_type_reason(placement_state.view, node, requirements.types)) is not None
+    ):
         return found
     if requirements.replicated and (found := replica_obstacle(placement_state.view, group.id, node)) is not None:
         return found

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Literal
 
-from quorate.core.eligibility.checks import check_obstacle, check_rank, check_report
+from quorate.core.eligibility.checks import check_obstacle, check_penalty, check_report
 from quorate.core.placement.filters import affinity_nodes, anti_affinity_conflict, enforces_anti_affinity
-from quorate.core.placement.readers import has_primary, reads_replicas
+from quorate.core.placement.readers import has_source_primary, reads_replicas
 from quorate.core.placement.replicas import is_stalled
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.occupancy import ANTI_AFFINITY, SPREAD
@@ -55,9 +55,11 @@ def ranking_rules(
         if spec.is_replicated
     ]
     if group.needs_checks:
-        ranks_by_checks = [check_rank(placement_state.view, group, node) for node in nodes]
+        ranks_by_checks = [check_penalty(placement_state.view, group, node) for node in nodes]
         found.append(
-            RankingRule(ranks_by_checks, partial(_checks, placement_state, group, min(ranks_by_checks, default=0)))
+            RankingRule(
+                ranks_by_checks, partial(_checks_reason, placement_state, group, min(ranks_by_checks, default=0))
+            )
         )
     if group.anti_affinity_class_names and not enforces_anti_affinity(placement_state, group):
         found.append(
@@ -70,7 +72,9 @@ def ranking_rules(
         found.append(RankingRule([node not in wanted for node in nodes], partial(_together, group)))
     if reads_replicas(placement_state.view, group):
         found.append(
-            RankingRule([has_primary(placement_state.view, group, node) for node in nodes], partial(_reads, group))
+            RankingRule(
+                [has_source_primary(placement_state.view, group, node) for node in nodes], partial(_reads, group)
+            )
         )
     if group.preferred_owners:
         order = preferred_order(group, mode, owner)
@@ -89,7 +93,7 @@ def ranking_rules(
                 partial(_spread, group),
             )
         )
-    found += _far_apart(placement_state, group, nodes)
+    found += _fault_domain_rules(placement_state, group, nodes)
     if group.demand:
         found.append(RankingRule([utilization_after(placement_state, group, node) for node in nodes], _share))
     found.append(RankingRule(other_group_counts(placement_state, group, nodes), _count))
@@ -100,7 +104,7 @@ def ranking_rules(
     return found
 
 
-def _far_apart(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> Iterator[RankingRule]:
+def _fault_domain_rules(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> Iterator[RankingRule]:
     """Yield the rules that put groups of one class in different sites if possible, else in different racks."""
     for kind, names in ((ANTI_AFFINITY, group.anti_affinity_class_names), (SPREAD, group.spread_class_names)):
         for domain, places in placement_state.fault_domains.items() if names else ():
@@ -140,7 +144,7 @@ def _stalled(resource: str, node: int, number: int) -> Reason:
     return Reason(code="replica_behind" if number else "replica_not_stalled", node=node, subject=resource)
 
 
-def _checks(placement_state: PlacementState, group: GroupSpec, best: int, node: int, number: int) -> Reason:
+def _checks_reason(placement_state: PlacementState, group: GroupSpec, best: int, node: int, number: int) -> Reason:
     view = placement_state.view
     passed = [
         one for one in group.needs_checks if (known := check_report(view, one, node)) and known.record.state == "passed"

@@ -9,7 +9,7 @@ from quorate.model.resources.replication import Lag, ReplicaStatus, ReplicationR
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
-def possible_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:
+def possible_owner_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:
     """Return the possible owners of a resource, in the order of their numbers."""
     return [node for node in sorted(view.nodes) if not spec.possible_owners or node in spec.possible_owners]
 
@@ -37,7 +37,7 @@ def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     The preferred owners of the group come first, then the nodes with the lowest numbers. Whether a node is up does not
     matter, because each new replica needs a full resync.
     """
-    owners = possible_nodes(view, spec)
+    owners = possible_owner_nodes(view, spec)
     group, assignment = view.groups.get(spec.group), view.assignments.get(spec.group)
     preferred = group.record.preferred_owners if group is not None else ()
     ranked = sorted(owners, key=lambda node: preferred.index(node) if node in preferred else len(preferred))
@@ -53,7 +53,7 @@ def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     Before the resource's data is initialized, any possible owner may hold some.
     """
     known = view.replication.get(spec.id)
-    may_have_data = node in possible_nodes(view, spec) if known is None else known.record.relies_on(node)
+    may_have_data = node in possible_owner_nodes(view, spec) if known is None else known.record.relies_on(node)
     return may_have_data or node in replica_nodes(view, spec)
 
 
@@ -116,12 +116,12 @@ def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
     if assignment is None or assignment.record.owner == node:
         return None
     for spec in view.resources_of.get(group, {}).values():
-        if spec.is_replicated and (found := _obstacle(view, spec, assignment.record, node)) is not None:
+        if spec.is_replicated and (found := _promotion_obstacle(view, spec, assignment.record, node)) is not None:
             return replace(found, node=node, subject=spec.name)
     return None
 
 
-def _obstacle(view: ClusterView, spec: ResourceSpec, current: Assignment, node: int) -> Reason | None:
+def _promotion_obstacle(view: ClusterView, spec: ResourceSpec, current: Assignment, node: int) -> Reason | None:
     known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
     is_barred = node in durability_policy_of(view, spec).never_primary
     if known is None:  # existing data must first be copied from its node

@@ -100,20 +100,20 @@ class PlacementState:
         """Return how many other groups in one of the classes `names` share the node, fault domain or site of `node`."""
         own = self.occupancy.allocation(group.id)
         count = 0
-        for other, load in self._in_place_of(node, level):
+        for other, load in self._loads_at_location(node, level):
             for name in names:
                 entry = (kind, name.casefold())
                 count += load.classes.get(entry, 0) - (own is not None and own.is_on(other) and entry in own.classes)
         return count
 
-    def _in_place_of(self, node: int, level: SeparationLevel) -> Iterable[tuple[int, NodeLoad]]:
+    def _loads_at_location(self, node: int, level: SeparationLevel) -> Iterable[tuple[int, NodeLoad]]:
         if level == "node":
             return ((node, self.occupancy.load(node)),)
         place = self.location_of(node, level)
         return ((at, load) for at, load in self.occupancy.nodes() if at == node or self.location_of(at, level) == place)
 
     @cached_property
-    def _leaving(self) -> Counter[int]:
+    def _leaving_counts(self) -> Counter[int]:
         known = self.view.assignments.values()
         return Counter(entry.record.owner for entry in known if entry.record.is_moving)
 
@@ -129,7 +129,7 @@ class PlacementState:
     def drain_limit_reached(self, node: int) -> bool:
         """Return True if as many groups are leaving `node` at the same time as the drain limit allows."""
         limit = self.view.cluster_spec.drain_limit
-        return bool(limit) and self._leaving[node] >= limit
+        return bool(limit) and self._leaving_counts[node] >= limit
 
     @cached_property
     def failback_targets(self) -> set[int]:
@@ -152,7 +152,7 @@ class PlacementState:
                 self.owned[previous.record.owner] -= 1
         self.occupancy.put(made.group, allocation_of(group, view.intent(group.id), made, None))
         if made.is_moving:
-            self._leaving[made.owner] += 1
+            self._leaving_counts[made.owner] += 1
             if made.cause == "failback":
                 self.failback_targets.add(made.to)
 

@@ -21,17 +21,17 @@ from quorate.model.resources.group_data import (
 )
 
 _NAME: Final = re.compile(r"[A-Za-z0-9._-]+(/[A-Za-z0-9._-]+)*")
-MAX_NAME_LENGTH: Final = 200
+MAX_KEY_NAME_LENGTH: Final = 200
 
 
-def name_problem(name: str) -> Problem | None:
+def validate_key_name(name: str) -> Problem | None:
     """Return an error if the name of a group's shared key or lock is invalid, otherwise None."""
-    if len(name) <= MAX_NAME_LENGTH and _NAME.fullmatch(name):
+    if len(name) <= MAX_KEY_NAME_LENGTH and _NAME.fullmatch(name):
         return None
-    return error("group_key_name", where="name", name=quoted(name), most=MAX_NAME_LENGTH)
+    return error("group_key_name", where="name", name=quoted(name), most=MAX_KEY_NAME_LENGTH)
 
 
-def write_key(
+def apply_key_write(
     data: GroupData, name: str, value: bytes | None, *, condition: str = "", request: str
 ) -> GroupData | Problem:
     """Return a group's shared key-value data with one key written, or a `Problem` if the write is rejected.
@@ -41,7 +41,7 @@ def write_key(
     """
     if request in data.writes:
         return data
-    if problem := name_problem(name):
+    if problem := validate_key_name(name):
         return problem
     known = data.keys.get(name)
     current = str(known.version) if known is not None else "0"
@@ -59,7 +59,7 @@ def write_key(
     return _written(replace(data, keys=stored), request)
 
 
-def write_attribute(
+def apply_attribute_write(
     data: GroupData,
     key: str,
     value: str | None,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-MAX_LOCKS = 100
+MAX_LOCKS_PER_RESOURCE = 100
 
 
 class ProgramLocks:
@@ -36,7 +36,7 @@ class ProgramLocks:
 
     def is_full(self, host: str, resource: str, name: str) -> bool:
         """Return True if acquiring the lock `name` would exceed the resource's lock limit."""
-        return len(self._held.get(host, {}).get(resource, set()) - {name}) >= MAX_LOCKS
+        return len(self._held.get(host, {}).get(resource, set()) - {name}) >= MAX_LOCKS_PER_RESOURCE
 
     def release(self, host: str, resource: str, name: str = "") -> None:
         """Release a lock of a resource. Without a name, release all its locks."""

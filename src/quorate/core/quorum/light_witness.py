@@ -25,8 +25,8 @@ from typing import Final, Literal
 from quorate.model.base import LocalValue
 from quorate.model.quorum.light_witness import BOTH, CLOSED, LightRecord
 
-RECORD_LOST: Final = "the record of the light witness is lost"
-RECORD_OLDER: Final = "the record of the light witness is older than the one that this node has seen"
+RECORD_LOST_MESSAGE: Final = "the record of the light witness is lost"
+RECORD_ROLLED_BACK_MESSAGE: Final = "the record of the light witness is older than the one that this node has seen"
 
 
 class WitnessInputs(LocalValue):
@@ -58,7 +58,7 @@ class WitnessInputs(LocalValue):
     """True if an unconfirmed write of this node to the witness record may still be applied."""
 
 
-class ReplaceRecord(LocalValue):
+class ReplaceWitnessRecord(LocalValue):
     """Light-witness action: compare-and-swap the witness record, so that it names `holder`."""
 
     holder: int
@@ -68,13 +68,13 @@ class ContinueAlone(LocalValue):
     """Light-witness action: regain etcd quorum with a temporary member, then remove the other node's member."""
 
 
-class Blocked(LocalValue):
+class WitnessWait(LocalValue):
     """Light-witness result: this node may neither write the witness record nor continue alone, because of `why`."""
 
     why: str
 
 
-LightWitnessStep = ReplaceRecord | ContinueAlone | Blocked
+LightWitnessStep = ReplaceWitnessRecord | ContinueAlone | WitnessWait
 
 
 def may_remove_other_vote(inputs: WitnessInputs) -> bool:
@@ -86,7 +86,7 @@ def may_remove_other_vote(inputs: WitnessInputs) -> bool:
     return inputs.leads and named and not inputs.doubt and inputs.voters == "both"
 
 
-class WaitingTimes(LocalValue):
+class ArbitrationDelays(LocalValue):
     """How long a node waits after losing the other voter before it tries to win the witness, in seconds."""
 
     suspicion_s: float
@@ -95,7 +95,7 @@ class WaitingTimes(LocalValue):
 
 
 def light_witness_step(
-    inputs: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None
+    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightRecord | None
 ) -> LightWitnessStep | None:
     """Return this node's next action in the light-witness tie-breaker protocol; None if there is none.
 
@@ -103,52 +103,52 @@ def light_witness_step(
     It is None again as soon as this node sends another write.
     """
     if not inputs.reached:
-        return Blocked("the light witness does not respond") if not inputs.leads else None
+        return WitnessWait("the light witness does not respond") if not inputs.leads else None
     if inputs.record is None and inputs.seen:
         # What the lost record said, and which node relies on it, is unknown. Only an operator may open a new record,
         # after both nodes have stopped using the light witness.
-        return Blocked(RECORD_LOST)
+        return WitnessWait(RECORD_LOST_MESSAGE)
     if inputs.record is not None and inputs.record.generation < inputs.seen:
-        return Blocked(RECORD_OLDER)
-    return _with_store(inputs) if inputs.leads else _without_store(inputs, waiting_times, won)
+        return WitnessWait(RECORD_ROLLED_BACK_MESSAGE)
+    return _step_with_quorum(inputs) if inputs.leads else _step_without_quorum(inputs, waiting_times, won)
 
 
-def _with_store(inputs: WitnessInputs) -> LightWitnessStep | None:
+def _step_with_quorum(inputs: WitnessInputs) -> LightWitnessStep | None:
     record = inputs.record
     whole = inputs.voters == "both" and inputs.applied and inputs.confirmed
     if record is None or record.holder == CLOSED:
         opens = inputs.wanted != CLOSED and (inputs.voters == "alone" or (whole and inputs.coordinates))
-        return ReplaceRecord(inputs.node) if opens else None
+        return ReplaceWitnessRecord(inputs.node) if opens else None
     if record.holder == inputs.wanted:
         # Replace the record before a vote is removed, so that a late write of *both* by this node fails.
         return (
-            ReplaceRecord(inputs.node)
+            ReplaceWitnessRecord(inputs.node)
             if inputs.wanted == inputs.node and inputs.doubt and inputs.voters == "both"
             else None
         )
     if record.holder == BOTH:
-        return ReplaceRecord(inputs.wanted) if inputs.coordinates or inputs.wanted == inputs.node else None
+        return ReplaceWitnessRecord(inputs.wanted) if inputs.coordinates or inputs.wanted == inputs.node else None
     if record.holder != inputs.node:
         return None  # only the node that the record names knows which changes it has made alone
-    return ReplaceRecord(inputs.wanted) if whole or inputs.wanted == CLOSED else None
+    return ReplaceWitnessRecord(inputs.wanted) if whole or inputs.wanted == CLOSED else None
 
 
-def _without_store(
-    inputs: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None
+def _step_without_quorum(
+    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightRecord | None
 ) -> LightWitnessStep | None:
     record = inputs.record
     if inputs.voters != "both":
         return (
             None
             if inputs.voters == "alone"
-            else Blocked("this node's etcd member has no vote, so changes may be missing")
+            else WitnessWait("this node's etcd member has no vote, so changes may be missing")
         )
     if record is None:
-        return Blocked("the light witness has no record of this cluster")
+        return WitnessWait("the light witness has no record of this cluster")
     if record.holder not in {BOTH, inputs.node}:
-        return Blocked(f"node {record.holder} may have changes that are missing on this node")
+        return WitnessWait(f"node {record.holder} may have changes that are missing on this node")
     if inputs.silent_s < waiting_times.suspicion_s + (0.0 if inputs.head_start else waiting_times.behind_s):
-        return Blocked("the other node may still be active")
+        return WitnessWait("the other node may still be active")
     if won is not None and won == record:
         return ContinueAlone()
-    return ReplaceRecord(inputs.node)
+    return ReplaceWitnessRecord(inputs.node)

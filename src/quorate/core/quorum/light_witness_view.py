@@ -3,28 +3,28 @@
 from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_title
+from quorate.core.view.reasons import node_label
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.quorum.light_witness import BOTH, CLOSED
 
 
-def gives_up_vote(view: ClusterView, node: int) -> bool:
+def should_give_up_vote(view: ClusterView, node: int) -> bool:
     """Return True if `node` should have no vote in a cluster with a light witness.
 
     A node gives up its vote if it is evicted, stops, gets a new etcd member, or has no weight. If a stopping node kept
     its vote, a store with two voters would be blocked until the other node has won the record.
     """
     intent, known = view.node_intent(node), view.nodes.get(node)
-    return known is None or intent.stopping or loses_member(view, node) or known.record.weight == 0
+    return known is None or intent.stopping or must_remove_etcd_member(view, node) or known.record.weight == 0
 
 
-def wanted_holder(view: ClusterView, node: int, other: int) -> int:
+def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
     """Return the value that the witness record should hold. `other` is the second voter; 0 if there is none."""
     if view.quorum_spec.model != "light_witness":
         return CLOSED
     if not other:
         return node
-    own_gives_up, other_gives_up = gives_up_vote(view, node), gives_up_vote(view, other)
+    own_gives_up, other_gives_up = should_give_up_vote(view, node), should_give_up_vote(view, other)
     if own_gives_up == other_gives_up:
         return BOTH
     return other if own_gives_up else node
@@ -36,7 +36,7 @@ def has_head_start(view: ClusterView, node: int, other: int) -> bool:
     return node in owners or other not in owners
 
 
-def all_stopped_using_witness(view: ClusterView) -> bool:
+def is_witness_unused(view: ClusterView) -> bool:
     """Return True if every voter has reported that it does not use a light witness any more."""
     statuses = [view.quorum_status(node) for node, known in view.nodes.items() if known.record.votes]
     return bool(statuses) and all(status is not None and status.stopped_using_witness for status in statuses)
@@ -63,7 +63,7 @@ def record_holder(view: ClusterView) -> int:
     )
 
 
-def is_record_settled(view: ClusterView) -> bool:
+def is_record_converged(view: ClusterView) -> bool:
     """Return True if every live voter has read the light witness's record and found the expected value.
 
     With another quorum model, return True once the light witness was removed from the configuration.
@@ -84,15 +84,15 @@ def light_witness_problem(view: ClusterView) -> str:
     for node in sorted(view.authority.voters & view.authority.up().keys()):
         status = view.quorum_status(node)
         if status is None:
-            return f"{node_title(view, node)} has not contacted the light witness yet"
+            return f"{node_label(view, node)} has not contacted the light witness yet"
         if not status.reached:
-            return f"{node_title(view, node)} does not reach the light witness: {status.problem}"
+            return f"{node_label(view, node)} does not reach the light witness: {status.problem}"
         if not status.record_opened:
             return status.problem or "the record of the light witness is not ready yet"
         named = status.seen_holder or named
     if named != BOTH and len(view.authority.voters) > 1:
         return (
-            f"the record of the light witness names {node_title(view, named)}, so only that node could continue alone"
+            f"the record of the light witness names {node_label(view, named)}, so only that node could continue alone"
         )
     return ""
 
@@ -102,6 +102,6 @@ def is_evicted_and_down(view: ClusterView, node: int) -> bool:
     return view.node_intent(node).eviction is not None and node not in view.authority.up()
 
 
-def loses_member(view: ClusterView, node: int) -> bool:
+def must_remove_etcd_member(view: ClusterView, node: int) -> bool:
     """Return True if the node's etcd member must be removed, because of an eviction or a rebuild."""
     return is_evicted_and_down(view, node) or bool(view.node_intent(node).rebuild)

@@ -13,11 +13,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 UNRESPONSIVE_AFTER_S: Final = 8.0
-SLOW_MS: Final = 100
+SLOW_FSYNC_MS: Final = 100
 """Mean fsync time from which a disk is reported as slow, because etcd elections become likely."""
-STEP_MS: Final = 50
+FSYNC_ROUNDING_MS: Final = 50
 """The fsync time is rounded to a multiple of this value, because every new value causes a write to the store."""
-MIN_WRITES: Final = 5
+MIN_FSYNC_SAMPLES: Final = 5
 """The minimum number of writes between two checks from which a mean is calculated."""
 _DETAIL_LIMIT: Final = 240
 
@@ -65,17 +65,17 @@ class MemberHealth:
     def record_fsyncs(self, total_s: float, writes: int) -> None:
         """Record the member's number of fsyncs since its start, and their total duration."""
         before = self._writes
-        if before is not None and total_s >= before[0] and 0 <= writes - before[1] < MIN_WRITES:
+        if before is not None and total_s >= before[0] and 0 <= writes - before[1] < MIN_FSYNC_SAMPLES:
             return  # too few fsyncs for a mean; the next measurement includes them
         self._writes = (total_s, writes)
         if before is None or total_s < before[0] or writes < before[1]:
             return  # the member was restarted
         mean_ms = (total_s - before[0]) / (writes - before[1]) * 1000
-        self._slow_windows = self._slow_windows + 1 if mean_ms >= SLOW_MS else 0
-        self.slow_ms = round(mean_ms / STEP_MS) * STEP_MS if self._slow_windows >= 2 else 0
+        self._slow_windows = self._slow_windows + 1 if mean_ms >= SLOW_FSYNC_MS else 0
+        self.slow_ms = round(mean_ms / FSYNC_ROUNDING_MS) * FSYNC_ROUNDING_MS if self._slow_windows >= 2 else 0
 
 
-def compare_data(own: str, others: Mapping[str, str], voters: int) -> tuple[bool, str]:
+def compare_data_hashes(own: str, others: Mapping[str, str], voters: int) -> tuple[bool, str]:
     """Compare this etcd member's data hash with the other voters'. Return (is corrupt, message).
 
     `others` maps each other voter's name to its hash. Only data that a majority shares is known to be right, because a

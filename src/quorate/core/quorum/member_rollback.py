@@ -21,7 +21,7 @@ RESPONSE_TIMEOUT_S: Final = 2.0
 A member that starts without responses does no harm, because it cannot win an election alone."""
 
 
-class OlderLog(LocalValue):
+class LogRollback(LocalValue):
     """Decision: the local etcd member must not vote, because its Raft log was rolled back."""
 
     seen_by: tuple[int, ...]
@@ -30,7 +30,7 @@ class OlderLog(LocalValue):
     """True if the etcd member's database file shows that its Raft log was once longer."""
 
 
-class StartLater(LocalValue):
+class DelayStart(LocalValue):
     """Decision: delay the start of the local etcd member until a disk rollback can be ruled out."""
 
     older: tuple[int, ...] = ()
@@ -39,7 +39,7 @@ class StartLater(LocalValue):
     """Nodes that have a different machine on record for this node. Two members with one identity must not vote."""
 
 
-class LogAhead(LocalValue):
+class LogAheadOfCluster(LocalValue):
     """Decision: the local etcd member must not start, because the cluster continued without changes it has.
 
     A majority of voters works, but it relies on a member whose disk was rolled back. If the local member started, it
@@ -50,7 +50,7 @@ class LogAhead(LocalValue):
     """The nodes whose disks were rolled back; empty if unknown."""
 
 
-class DifferentData(LocalValue):
+class DataMismatch(LocalValue):
     """Decision: the local etcd member must not run, because its data differs from the majority's.
 
     If it became leader, the others would follow a Raft log that does not match their data.
@@ -59,25 +59,27 @@ class DifferentData(LocalValue):
     what: str
 
 
-StartDecision = Literal["start"] | OlderLog | LogAhead | StartLater
+StartDecision = Literal["start"] | LogRollback | LogAheadOfCluster | DelayStart
 
 
-def detect_rollback(own: MemberLog | None, heard: Iterable[Heard]) -> OlderLog | None:
+def detect_rollback(own: MemberLog | None, heard: Iterable[Heard]) -> LogRollback | None:
     """Return a rollback decision if peers have seen a longer Raft log than the local etcd member has, or None."""
     seen_by = {one.peer.node for one in heard if one.seen_log is not None and own and own.is_older_than(one.seen_log)}
-    return OlderLog(tuple(sorted(seen_by))) if seen_by else None
+    return LogRollback(tuple(sorted(seen_by))) if seen_by else None
 
 
-def detect_local_rollback(own: MemberLog, remembered_log: MemberLog | None, node: int) -> OlderLog | None:
+def detect_local_rollback(own: MemberLog, remembered_log: MemberLog | None, node: int) -> LogRollback | None:
     """Return a rollback decision if the local Raft log is shorter than this node remembers; otherwise None.
 
     Then only the etcd data directory was rolled back, not the rest of the node's state. Without this check, the cluster
     could continue from the older disk, and the node would later wrongly conclude that its disk is ahead.
     """
-    return OlderLog((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
+    return LogRollback((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
 
-def reason_to_stop(own: MemberLog | None, heard: Collection[Heard], voters: int, *, led: bool) -> OlderLog | None:
+def rollback_requiring_stop(
+    own: MemberLog | None, heard: Collection[Heard], voters: int, *, led: bool
+) -> LogRollback | None:
     """Return a rollback decision if the running etcd member must stop because its log was rolled back, or None.
 
     `voters` is the number of all voters. If the member has a leader (`led`) and the majority needs it, it is too late:
@@ -103,7 +105,7 @@ def seems_quorate_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
     return voters > 2 and any(one.log_led and not one.silent for one in heard)
 
 
-def decide_start(
+def decide_member_start(
     own: MemberLog | None,
     heard: Iterable[Heard],
     seen: Mapping[int, MemberLog],
@@ -124,15 +126,15 @@ def decide_start(
         return older
     refused_by = tuple(sorted(one.peer.node for one in responses if one.refuses))
     if refused_by:
-        return StartLater(refused_by=refused_by)
+        return DelayStart(refused_by=refused_by)
     running = [one for one in responses if one.log is not None and one.log_in_use and one.peer.node in seen]
     late = sorted(one.peer.node for one in running if one.log and one.log.is_older_than(seen[one.peer.node]))
     if late:
         led = [one.peer.node for one in responses if one.log_led]
         needed = 2 * len(set(led) - set(late)) <= len(others) + 1
         if set(late) & set(led) and needed and waited_s >= RESPONSE_TIMEOUT_S:
-            return LogAhead(tuple(late))
-        return StartLater(tuple(late))  # heartbeats tell these voters that their disks are old
+            return LogAheadOfCluster(tuple(late))
+        return DelayStart(tuple(late))  # heartbeats tell these voters that their disks are old
     if any(one.up for one in responses) or set(others) <= {one.peer.node for one in responses}:
         return "start"
-    return "start" if waited_s >= RESPONSE_TIMEOUT_S else StartLater()
+    return "start" if waited_s >= RESPONSE_TIMEOUT_S else DelayStart()

@@ -7,19 +7,19 @@ from collections.abc import Collection, Iterable
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
 from quorate.core.quorum.votes import failure_tolerance, has_majority, majority_of
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import node_name, node_title
+from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
 
-QUORUM_RESOURCE = "quorum resource"
-WITNESS_HOST = "witness host"
+QUORUM_RESOURCE_NAME = "quorum resource"
+WITNESS_HOST_NAME = "witness host"
 
 
 def voter_name(view: ClusterView, voter: int) -> str:
     """Return the display name of a voter: the name of its node, "witness host" or "quorum resource"."""
     if voter != QUORUM_VOTER:
         return node_name(view, voter)
-    return WITNESS_HOST if view.quorum_spec.kind == "witness" else QUORUM_RESOURCE
+    return WITNESS_HOST_NAME if view.quorum_spec.kind == "witness" else QUORUM_RESOURCE_NAME
 
 
 def storage_vote_obstacle(view: ClusterView) -> str:
@@ -33,18 +33,18 @@ def storage_vote_obstacle(view: ClusterView) -> str:
         return ""  # a light witness has no etcd member that could get a vote
     holder = view.quorum_holder()
     for node in sorted(view.authority.up()):
-        name, status = node_title(view, node), view.quorum_status(node)
+        name, status = node_label(view, node), view.quorum_status(node)
         if status is None:
             return f"{name} has not checked the quorum storage yet"
         if not status.reached or status.code:
             return f"{name} cannot use the quorum storage: {status.problem or 'no response'}"
         if status.controls_storage and node != holder:
             return (
-                f"{node_title(view, holder)} and {name} control different storages, so the quorum storage is not shared"
+                f"{node_label(view, holder)} and {name} control different storages, so the quorum storage is not shared"
             )
         if holder and status.seen_holder != holder:
             return (
-                f"{name} does not see that {node_title(view, holder)} controls the quorum storage; it may not be shared"
+                f"{name} does not see that {node_label(view, holder)} controls the quorum storage; it may not be shared"
             )
     return ""
 
@@ -75,7 +75,7 @@ def storage_problem(view: ClusterView) -> str:
     for node in sorted(view.authority.up()):
         status = view.quorum_status(node)
         if status is not None and not status.reached:
-            return f"{node_title(view, node)} does not reach the witness host: {status.problem}"
+            return f"{node_label(view, node)} does not reach the witness host: {status.problem}"
     return ""
 
 
@@ -112,7 +112,7 @@ def failure_tolerance_after(view: ClusterView, lost: frozenset[int]) -> int:
 
     A light witness has no vote, but lets one of two voters continue alone, as long as the witness itself is not lost.
     """
-    left = voters_left_after(view, lost)
+    left = surviving_voters(view, lost)
     further = failure_tolerance(view.authority.voters, left)
     lets = view.quorum_spec.model == "light_witness" and QUORUM_VOTER not in lost
     if further == 0 and lets and all(keeps_quorum_without(view, lost | {voter}) for voter in left):
@@ -120,7 +120,7 @@ def failure_tolerance_after(view: ClusterView, lost: frozenset[int]) -> int:
     return further
 
 
-def voters_left_after(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
+def surviving_voters(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
     """Return the voters that would be up after the permanent loss of the voters in `lost`.
 
     If the node that runs the quorum resource is lost, another node that reaches the quorum storage takes over its vote.
@@ -136,7 +136,7 @@ def voters_left_after(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
     return frozenset(left)
 
 
-def renews_without_store(view: ClusterView, up: Collection[int]) -> bool:
+def can_renew_without_store(view: ClusterView, up: Collection[int]) -> bool:
     """Return True if the nodes in `up` can renew their leases although the store commits nothing (rule 4).
 
     `up` must be all nodes that are recorded as up, because the coordinator needs the acknowledgements of all of them.
@@ -146,7 +146,7 @@ def renews_without_store(view: ClusterView, up: Collection[int]) -> bool:
 
 def keeps_quorum_without(view: ClusterView, lost: Iterable[int]) -> bool:
     """Return True if a majority would be left after the loss, or one voter that may continue alone (QU-15)."""
-    left = voters_left_after(view, lost)
+    left = surviving_voters(view, lost)
     return has_majority(view.authority.voters, left) or (
         len(left) == 1 and len(view.authority.voters) == 2 and may_continue_alone(view, next(iter(left)))
     )

@@ -24,7 +24,7 @@ class ForceQuorumPlan(LocalValue):
     """The nodes and the quorum resource that the command must name."""
 
 
-def working_members(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
+def nodes_with_etcd_leader(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
     """Return the peers whose etcd members have a leader and share `epoch`'s forced-quorum timeline.
 
     If `epoch` is 0 (unknown), the peers' highest epoch is used.

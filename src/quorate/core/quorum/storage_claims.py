@@ -1,6 +1,6 @@
 """Decide whether this node controls the quorum storage, and when its etcd member starts and stops (design §3).
 
-`StorageControl` only decides. The caller executes one action at a time and reports the result.
+`QuorumStorageController` only decides. The caller executes one action at a time and reports the result.
 
 A claim is a lease record on the storage, which its holder (the node that controls the storage) renews. It counts from
 when its write was *sent*. If the holder fails to renew it within the lease duration, it stops the member. Another node
@@ -26,7 +26,7 @@ ControlMode = Literal["hold", "stay", "release"]
 ARBITRATION_TIMEOUT_S: Final = 20.0
 """A node releases the quorum storage if it gets no lease within this time (QuorumArbitrationTimeMax)."""
 
-HEARTBEATS_PER_READ: Final = 5
+HEARTBEATS_PER_CLAIM_READ: Final = 5
 """Heartbeat intervals between reads of the quorum storage's claim, on a node that does not want to hold it."""
 
 MAX_FAILED_STARTS: Final = 5
@@ -77,7 +77,7 @@ class ClaimStatus(LocalValue):
     """True if a live holder has locked the quorum storage against other nodes."""
 
 
-def keep_control_s(timings: Timings) -> float:
+def control_grace_period_s(timings: Timings) -> float:
     """Return how long a node keeps control of the quorum storage after its lease has expired, in seconds.
 
     The store may need the member on the storage to renew the lease. After the lease has expired, other nodes take over
@@ -87,7 +87,7 @@ def keep_control_s(timings: Timings) -> float:
     return timings.takeover_bound_s + timings.lease_s
 
 
-class StorageControl:
+class QuorumStorageController:
     """Decides when this node claims, renews or releases the quorum storage. Times are seconds since boot."""
 
     def __init__(self, timings: Timings, *, lock_ends_with_holder: bool) -> None:
@@ -100,7 +100,7 @@ class StorageControl:
         self.can_run = True
         """True if the member can be started, because its directory on the storage exists or may be created."""
         self._claim_status: ClaimStatus | None = None
-        self._tried = False
+        self._tried_since_read = False
         self._unchanged_since = 0.0
         self._next_read_at = 0.0
         self._claimed_at = 0.0
@@ -117,8 +117,8 @@ class StorageControl:
         """Record what was read from the quorum storage; None if the storage does not respond."""
         if claim_status is None or self._claim_status is None or claim_status.claim != self._claim_status.claim:
             self._unchanged_since = now
-        self._claim_status, self._tried = claim_status, False
-        self._next_read_at = now + self.timings.heartbeat_s * (1 if self.mode == "hold" else HEARTBEATS_PER_READ)
+        self._claim_status, self._tried_since_read = claim_status, False
+        self._next_read_at = now + self.timings.heartbeat_s * (1 if self.mode == "hold" else HEARTBEATS_PER_CLAIM_READ)
 
     def on_claimed(self, sent_at: float, now: float) -> None:
         """Record that this node controls the quorum storage, by a claim that was sent at `sent_at`."""
@@ -194,7 +194,7 @@ class StorageControl:
             self._lease_seen, self._lease_at = True, now
         if self._failed_starts >= MAX_FAILED_STARTS:
             return f"the etcd member on the quorum storage failed {self._failed_starts} times in a row"
-        if self._lease_seen and now >= self._lease_at + keep_control_s(self.timings):
+        if self._lease_seen and now >= self._lease_at + control_grace_period_s(self.timings):
             return "the lease of this node has expired"
         if not self._lease_seen and now >= self._claimed_at + ARBITRATION_TIMEOUT_S:
             return f"this node got no lease within {ARBITRATION_TIMEOUT_S:.0f} s"
@@ -204,7 +204,7 @@ class StorageControl:
         if now >= self._next_read_at:
             return ReadClaim()
         claim_status = self._claim_status
-        if claim_status is None or self._tried:
+        if claim_status is None or self._tried_since_read:
             return None
         if self.mode != "hold" or now < self._hold_off_until or claim_status.locked:
             return None
@@ -215,16 +215,16 @@ class StorageControl:
         return None
 
     def _claim(self, still: Hashable | None) -> ControlAction:
-        self._tried = True  # the node may try only one claim each time it has read the storage
+        self._tried_since_read = True  # the node may try only one claim each time it has read the storage
         return TakeControl(still)
 
 
-def hears_active_node(heard: Iterable[Heard]) -> bool:
+def has_active_peer(heard: Iterable[Heard]) -> bool:
     """Return True if another node has a lease. A suspended node may itself be waiting for the storage's vote."""
     return any(one.up and not one.silent and not one.suspended for one in heard)
 
 
-def wanted_mode(
+def desired_control_mode(
     *, here: bool, leaving: bool, lease_held: bool, may_run: bool, alone_for_s: float, timings: Timings
 ) -> ControlMode:
     """Return whether this node should claim, keep or release the quorum storage.

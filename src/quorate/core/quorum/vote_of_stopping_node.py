@@ -12,7 +12,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.quorum.configuration import QUORUM_VOTER
 
 
-def gives_up_vote_when_stopping(view: ClusterView, node: int) -> bool:
+def is_giving_up_vote(view: ClusterView, node: int) -> bool:
     """Return True if `node` is being stopped, and the other nodes would lose quorum if it kept its vote."""
     return view.node_intent(node).stopping and must_give_up_vote(view, node)
 

@@ -23,7 +23,7 @@ MAX_VOTERS: Final = 7
 More voters would make every write slower, and the cluster would hardly survive more losses (design §3). Nodes beyond
 this number do everything except vote."""
 
-LIGHT_VOTERS: Final = 2
+LIGHT_WITNESS_VOTERS: Final = 2
 """The number of voters in a cluster with a light witness (decision 0035)."""
 
 
@@ -161,7 +161,7 @@ class RecordNodeVote(LocalValue):
     pending: bool
 
 
-class ForgetForcedQuorum(LocalValue):
+class ClearForcedQuorum(LocalValue):
     """Step: delete the record of *force quorum*, because a majority of the previous voters votes again."""
 
 
@@ -178,7 +178,7 @@ VoteStep = (
     | RemoveMember
     | RecordQuorumVote
     | RecordNodeVote
-    | ForgetForcedQuorum
+    | ClearForcedQuorum
     | VoteWait
 )
 
@@ -208,7 +208,9 @@ def _light_witness_voters(vote_state: VoteState) -> list[int]:
         vote = votes[number]
         return not (vote.votes or vote.returns), not (vote.pending and vote.up), not vote.up, number
 
-    return sorted((number for number, vote in votes.items() if vote.weight or vote.returns), key=rank)[:LIGHT_VOTERS]
+    return sorted((number for number, vote in votes.items() if vote.weight or vote.returns), key=rank)[
+        :LIGHT_WITNESS_VOTERS
+    ]
 
 
 def may_become_voter(node: int, vote_state: VoteState) -> bool:
@@ -218,7 +220,7 @@ def may_become_voter(node: int, vote_state: VoteState) -> bool:
     loop. With a light witness there are never three votes, not even for a moment, so another vote must be removed
     first. With three votes, none could be removed while the light witness's record is open.
     """
-    taken = len(_voters(vote_state) - {node}) >= LIGHT_VOTERS and vote_state.model == "light_witness"
+    taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTERS and vote_state.model == "light_witness"
     return vote_state.nodes[node].up and may_vote(node, vote_state) and not taken
 
 
@@ -235,15 +237,15 @@ def next_vote_step(vote_state: VoteState) -> VoteStep | None:
     step = _quorum_step(vote_state)
     if step is not None and not isinstance(step, VoteWait):
         return step
-    return _node_step(vote_state) or _force_step(vote_state) or step
+    return _node_step(vote_state) or _forced_quorum_step(vote_state) or step
 
 
-def _force_step(vote_state: VoteState) -> VoteStep | None:
+def _forced_quorum_step(vote_state: VoteState) -> VoteStep | None:
     lost = vote_state.forced_without
     if lost is None or not (vote_state.forced_by_voter or lost - {QUORUM_VOTER} <= _up(vote_state)):
         return None
     previous = lost | _voters(vote_state)
-    return ForgetForcedQuorum() if has_majority(previous, _voters(vote_state) & _up(vote_state)) else None
+    return ClearForcedQuorum() if has_majority(previous, _voters(vote_state) & _up(vote_state)) else None
 
 
 # ---------------------------------------------------------------- the quorum resource
@@ -273,7 +275,7 @@ def _quorum_step(vote_state: VoteState) -> VoteStep | None:
             )  # another node controls the storage by now, and a learner cannot move
         return PromoteLearner(mine.id)
     if vote_state.lacks_data and vote_state.quorum_votes:
-        return _removal(
+        return _begin_vote_removal(
             QUORUM_VOTER, mine, vote_state, "the data of the quorum resource are missing on the quorum storage"
         )
     if vote_state.lacks_data and vote_state.quorum_pending:
@@ -305,7 +307,7 @@ def _remove_quorum_resource(vote_state: VoteState, mine: StoreMember | None) -> 
     if mine is not None:
         if mine.learner or (vote_state.quorum_pending and not vote_state.quorum_votes):
             return RemoveMember(mine.id, QUORUM_VOTER)
-        return _removal(QUORUM_VOTER, mine, vote_state, "the quorum resource still votes")
+        return _begin_vote_removal(QUORUM_VOTER, mine, vote_state, "the quorum resource still votes")
     if vote_state.record_open:
         return VoteWait(vote_state.record_open)
     if vote_state.quorum_votes or vote_state.quorum_pending or vote_state.quorum_member or vote_state.storage:
@@ -323,7 +325,7 @@ def _node_step(vote_state: VoteState) -> VoteStep | None:
         joins_by_itself = vote.up and may_vote(node, vote_state)
         if member is None and (vote.votes or (vote.pending and not joins_by_itself)):
             return RecordNodeVote(node, votes=False, pending=False)
-    unwanted = _unwanted(vote_state)
+    unwanted = _nodes_to_remove(vote_state)
     for node, vote in sorted(vote_state.nodes.items()):
         member = by_voter.get(node)
         kept = member is not None and not member.learner and node not in unwanted and not vote_state.record_open
@@ -341,11 +343,11 @@ def _node_step(vote_state: VoteState) -> VoteStep | None:
             continue
         if vote.pending and not vote.votes:
             return RemoveMember(member.id, node)
-        return _removal(node, member, vote_state, f"node {node} still votes")
+        return _begin_vote_removal(node, member, vote_state, f"node {node} still votes")
     return None
 
 
-def _unwanted(vote_state: VoteState) -> frozenset[int]:
+def _nodes_to_remove(vote_state: VoteState) -> frozenset[int]:
     if vote_state.model == "disk_only" and not (vote_state.quorum_votes and vote_state.runs):
         return frozenset()  # the quorum resource must vote and run before the other votes are removed
     voters = _voters(vote_state)
@@ -356,7 +358,7 @@ def _unwanted(vote_state: VoteState) -> frozenset[int]:
     return frozenset(unwanted)
 
 
-def _removal(voter: int, member: StoreMember, vote_state: VoteState, waiting: str) -> VoteStep:
+def _begin_vote_removal(voter: int, member: StoreMember, vote_state: VoteState, waiting: str) -> VoteStep:
     if _pending(vote_state) - {voter}:
         return VoteWait(f"{waiting}: another vote is being changed")
     left = _voters(vote_state) - {voter}

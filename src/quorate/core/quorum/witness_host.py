@@ -48,7 +48,7 @@ class MemberDataLost(LocalValue):
 WitnessHostDecision = RunMember | CreateMember | NoMember | MemberDataLost
 
 
-def witness_decision(listed: Iterable[ListedMember], kept: int, created: frozenset[int]) -> WitnessHostDecision:
+def decide_witness_action(listed: Iterable[ListedMember], kept: int, created: frozenset[int]) -> WitnessHostDecision:
     """Decide whether the witness host runs, creates or reports as lost its etcd member for one cluster.
 
     `listed` are the members at this host's address in all available member lists. `kept` is the member whose data is on
@@ -63,6 +63,6 @@ def witness_decision(listed: Iterable[ListedMember], kept: int, created: frozens
     return MemberDataLost(seen[0].id) if seen else NoMember()
 
 
-def forgotten_members(listed: Iterable[ListedMember], created: frozenset[int]) -> frozenset[int]:
+def members_lost_in_rollback(listed: Iterable[ListedMember], created: frozenset[int]) -> frozenset[int]:
     """Return the etcd members that ran at this address but of which this host's rolled-back disk has no record."""
     return frozenset(member.id for member in listed if member.started and member.id not in created)

@@ -12,10 +12,10 @@ from typing import Final
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import Adoption, DurabilityRecord, ReplicaStatus, ReplicationRecord
 
-GIVEN_UP_KEPT: Final = 8
+MAX_ABANDONED_DATA_IDS: Final = 8
 
 
-class Adopt(LocalValue, kw_only=True):
+class AdoptData(LocalValue, kw_only=True):
     """Replica step: make the local data, as chosen by an operator, the resource's new authoritative data."""
 
     adoption: int
@@ -49,13 +49,13 @@ def with_adoption(
         generation=record.generation,
         incomplete=tuple(sorted({*nodes} - {wanted.node})),
         adoption=wanted,
-        given_up=tuple(one for one in dict.fromkeys((previous, *record.given_up)) if one)[:GIVEN_UP_KEPT],
+        given_up=tuple(one for one in dict.fromkeys((previous, *record.given_up)) if one)[:MAX_ABANDONED_DATA_IDS],
     )
 
 
 def adoption_step(
     record: ReplicationRecord, number: int, status: ReplicaStatus, reported: ReplicaStatus | None, used_generation: int
-) -> Adopt | ReplicationRecord | None:
+) -> AdoptData | ReplicationRecord | None:
     """Return the next action in adopting a replica's data: a replica step, the final record, or None to wait.
 
     `number` is the group's assignment number. `status` is the replica's current status, and `reported` the one in etcd.
@@ -63,7 +63,7 @@ def adoption_step(
     """
     wanted, done = adoption_number(record.data), adoption_number(status.data)
     if done < wanted:
-        return Adopt(adoption=wanted, number=number)
+        return AdoptData(adoption=wanted, number=number)
     if done > wanted or not status.has_reliable_position or reported is None or not reported.is_intact(status.data):
         return None
     generation = 1 + max(record.generation, used_generation, *status.position[:1])

@@ -77,7 +77,7 @@ def without_never_primary(
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
 
-def max_advanced(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
+def most_advanced_node(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
     """Return the node with the most advanced replica. `preferred` breaks ties."""
     top = max(positions.values())
     equal = [node for node, position in positions.items() if position == top]

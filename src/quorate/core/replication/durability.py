@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Position, ReplicationRecord
 
 
-class ActiveSetting(LocalValue, kw_only=True):
+class ActiveSyncSetting(LocalValue, kw_only=True):
     """The synchronous replication setting with which the primary acknowledges changes now."""
 
     setting: CommitQuorum
@@ -21,7 +21,7 @@ class ActiveSetting(LocalValue, kw_only=True):
     """The primary's replication position when this synchronous replication setting took effect."""
 
 
-class PendingSetting(LocalValue, kw_only=True):
+class PendingSyncSetting(LocalValue, kw_only=True):
     """A synchronous replication setting that was sent to the primary but is not confirmed yet.
 
     Meanwhile either this setting or the previous one can be active. `setting` is None if it is unknown, after a
@@ -31,13 +31,13 @@ class PendingSetting(LocalValue, kw_only=True):
     setting: CommitQuorum | None = None
 
 
-class WriteRecord(LocalValue, kw_only=True):
+class WriteReplicationRecord(LocalValue, kw_only=True):
     """Next step: write the replication record to etcd, if neither it nor the group's assignment has changed."""
 
     record: ReplicationRecord
 
 
-class UseSetting(LocalValue, kw_only=True):
+class ApplySyncSetting(LocalValue, kw_only=True):
     """Next step: apply this synchronous replication setting on the primary."""
 
     setting: CommitQuorum
@@ -65,7 +65,7 @@ class DurabilityPolicy(LocalValue, kw_only=True):
         return CommitQuorum(members=members, copies=max(self.required, min(self.synchronous, len(members))))
 
 
-def record_for_start(
+def record_before_promotion(
     record: ReplicationRecord, policy: DurabilityPolicy, available: Collection[int]
 ) -> ReplicationRecord:
     """Return the replication record that etcd must hold before the chosen primary starts; often unchanged.
@@ -87,12 +87,12 @@ def record_for_start(
 def next_durability_step(
     record: ReplicationRecord,
     primary: int,
-    active: ActiveSetting,
+    active: ActiveSyncSetting,
     followers: Mapping[int, Position],
-    pending: PendingSetting | None,
+    pending: PendingSyncSetting | None,
     policy: DurabilityPolicy,
     needing_resync: Collection[int],
-) -> WriteRecord | UseSetting | None:
+) -> WriteReplicationRecord | ApplySyncSetting | None:
     """Return the primary's next step in updating its synchronous standbys; None if there is nothing to do yet.
 
     `followers` has the position of each connected standby that is in sync. `pending` is the last setting that the
@@ -109,14 +109,14 @@ def next_durability_step(
     latest = DurabilityRecord(primary=primary, setting=wanted)
     if record.durability[-1:] != (latest,):
         others = tuple(one for one in record.durability if one != latest)
-        return WriteRecord(record=replace(record, durability=(*others, latest)))
+        return WriteReplicationRecord(record=replace(record, durability=(*others, latest)))
     if pending is not None:
-        return UseSetting(setting=wanted) if pending.setting != wanted else None
+        return ApplySyncSetting(setting=wanted) if pending.setting != wanted else None
     if active.setting != wanted:
-        return UseSetting(setting=wanted)
+        return ApplySyncSetting(setting=wanted)
     caught_up = sum(followers[node] >= active.since for node in wanted.members if node in followers)
     if len(record.durability) > 1 and caught_up >= wanted.copies:
-        return WriteRecord(record=replace(record, durability=(latest,)))
+        return WriteReplicationRecord(record=replace(record, durability=(latest,)))
     if is_short and any(record.relies_on(node) for node in needing_resync if node not in {primary, *wanted.members}):
-        return WriteRecord(record=replace(record, durability=(DurabilityRecord(primary=primary), latest)))
+        return WriteReplicationRecord(record=replace(record, durability=(DurabilityRecord(primary=primary), latest)))
     return None

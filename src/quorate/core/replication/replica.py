@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quorate.core.replication.adoption import adoption_number
-from quorate.core.replication.durability import ActiveSetting
+from quorate.core.replication.durability import ActiveSyncSetting
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import (
     NO_DETAILS,
@@ -37,7 +37,7 @@ class ReplicaState(LocalValue):
     """True if the node has data that the cluster does not know yet."""
     fits: bool = True
     """False if the replica has diverged from the primary that it follows."""
-    in_force: ActiveSetting | None = None
+    in_force: ActiveSyncSetting | None = None
     """The active synchronous replication setting; None if no primary runs on this node."""
     order: int = 0
     """Sequence number of the last synchronous replication setting that the primary has confirmed."""
@@ -52,13 +52,13 @@ class ReplicaState(LocalValue):
     """The id of the last user request that the replica has executed."""
 
 
-class Seal(LocalValue, kw_only=True):
+class SealReplica(LocalValue, kw_only=True):
     """Replica step: durably reject primaries with an assignment number below `number`, then report the position."""
 
     number: int
 
 
-class Follow(LocalValue, kw_only=True):
+class FollowPrimary(LocalValue, kw_only=True):
     """Replica step: replicate from the node `primary`."""
 
     primary: int
@@ -67,7 +67,7 @@ class Follow(LocalValue, kw_only=True):
     """A user's request, for which the replica first stops. For a full resync, it then reports as diverged."""
 
 
-class MarkIncomplete(LocalValue, kw_only=True):
+class MarkOutOfSync(LocalValue, kw_only=True):
     """Replica step: record in etcd (compare-and-swap) that this replica is out of sync.
 
     Only after etcd has confirmed the write may the data on disk be replaced.
@@ -76,13 +76,13 @@ class MarkIncomplete(LocalValue, kw_only=True):
     record: ReplicationRecord
 
 
-class MarkComplete(LocalValue, kw_only=True):
+class MarkInSync(LocalValue, kw_only=True):
     """Replica step: record in etcd (compare-and-swap) that this replica is in sync, so commits may rely on it."""
 
     record: ReplicationRecord
 
 
-class Rebuild(LocalValue, kw_only=True):
+class RebuildReplica(LocalValue, kw_only=True):
     """Replica step: rebuild the replica with a full resync from the node `primary`."""
 
     primary: int
@@ -90,15 +90,15 @@ class Rebuild(LocalValue, kw_only=True):
     adoption: int = 0
 
 
-class Open(LocalValue, kw_only=True):
+class OpenReplica(LocalValue, kw_only=True):
     """First replica step on every node: inspect the replica's data."""
 
 
-class Close(LocalValue, kw_only=True):
+class CloseReplica(LocalValue, kw_only=True):
     """Last replica step on a node that no longer needs the replica: stop it, but keep its data on disk."""
 
 
-class Create(LocalValue, kw_only=True):
+class CreateInitialData(LocalValue, kw_only=True):
     """Replica step on the group's first owner: initialize an empty data set, unless data exists."""
 
 
@@ -111,7 +111,7 @@ class Promotion(LocalValue, kw_only=True):
     """The highest position that the replica has reported. Its data may have been replaced since."""
 
 
-ReplicaStep = Seal | Follow | MarkIncomplete | MarkComplete | Rebuild
+ReplicaStep = SealReplica | FollowPrimary | MarkOutOfSync | MarkInSync | RebuildReplica
 
 
 def may_promote(node: int, record: ReplicationRecord, status: ReplicaStatus) -> bool:
@@ -125,7 +125,7 @@ def may_promote(node: int, record: ReplicationRecord, status: ReplicaStatus) -> 
     return bool(chosen) and status.is_intact(record.data)
 
 
-def replica_step(
+def next_replica_step(
     node: int, assignment: Assignment, record: ReplicationRecord, status: ReplicaStatus, *, fits: bool
 ) -> ReplicaStep | None:
     """Return the next step of the standby replica on `node`; None if it has to wait.
@@ -140,18 +140,18 @@ def replica_step(
     if number < status.number:
         return None  # this node has not read the newest assignment yet
     if assignment.phase == "choose" or (assignment.phase == "stop" and assignment.owner == node):
-        return Seal(number=number) if status.number < number else None
+        return SealReplica(number=number) if status.number < number else None
     if assignment.phase != "run" or assignment.owner == node or not record.data:
         return None
     if record.adoption is not None or assignment.owner in record.incomplete:
         return None  # an operator has adopted other data, and no primary has it yet
     if not status.complete and not record.relies_on(node):
-        return Rebuild(primary=assignment.owner, number=number, adoption=adoption_number(record.data))
+        return RebuildReplica(primary=assignment.owner, number=number, adoption=adoption_number(record.data))
     if status.complete and status.data == record.data and fits:
         if node not in record.incomplete:
-            return Follow(primary=assignment.owner, number=number)
-        return MarkComplete(record=replace(record, incomplete=tuple(n for n in record.incomplete if n != node)))
+            return FollowPrimary(primary=assignment.owner, number=number)
+        return MarkInSync(record=replace(record, incomplete=tuple(n for n in record.incomplete if n != node)))
     if record.relies_on(node):
         return None  # the primary removes this replica from the records first
     others = tuple(n for n in record.incomplete if n != node)
-    return MarkIncomplete(record=replace(record, incomplete=(*others, node)))
+    return MarkOutOfSync(record=replace(record, incomplete=(*others, node)))

@@ -13,7 +13,7 @@ from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
 
 
-def wanted_election_ms(view: ClusterView) -> int:
+def desired_election_timeout_ms(view: ClusterView) -> int:
     """Return the election timeout with which each etcd member should run, in milliseconds."""
     return round(1000 * PROFILES[view.cluster_spec.profile].store_election_s)
 
@@ -25,7 +25,9 @@ def is_profile_changing(view: ClusterView) -> bool:
 
 def outdated_members(view: ClusterView) -> list[int]:
     """Return the live nodes whose etcd members still use the timings of another profile, sorted."""
-    return [node for node, found_ms in _elections_ms(view).items() if found_ms not in {0, wanted_election_ms(view)}]
+    return [
+        node for node, found_ms in _elections_ms(view).items() if found_ms not in {0, desired_election_timeout_ms(view)}
+    ]
 
 
 def has_majority_without(view: ClusterView, node: int) -> bool:
@@ -38,18 +40,20 @@ def has_majority_without(view: ClusterView, node: int) -> bool:
     )
 
 
-def must_restart(view: ClusterView, node: int) -> bool:
+def must_restart_member(view: ClusterView, node: int) -> bool:
     """Return True if this node's etcd member is next in the rolling restart for a new timing profile."""
     all_known = not is_profile_changing(view) or all(_elections_ms(view).values())
     return outdated_members(view)[:1] == [node] and all_known and _have_lease(view) and has_majority_without(view, node)
 
 
-def is_profile_settled(view: ClusterView) -> bool:
+def is_profile_applied(view: ClusterView) -> bool:
     """Return True if a change of the timing profile is complete for all etcd members and leases.
 
     No member then has a longer election timeout than the new profile, and no node has a shorter lease.
     """
-    return _have_lease(view) and all(0 < found <= wanted_election_ms(view) for found in _elections_ms(view).values())
+    return _have_lease(view) and all(
+        0 < found <= desired_election_timeout_ms(view) for found in _elections_ms(view).values()
+    )
 
 
 def _have_lease(view: ClusterView) -> bool:

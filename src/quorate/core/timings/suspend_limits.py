@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.authority.messages import GroupLimit, Report, SuspendLimits
-from quorate.core.fencing.required_proof import required_level
-from quorate.core.network.outdated_records import nodes_without_lease, silent_nodes, stuck_stopping_nodes
+from quorate.core.fencing.required_proof import required_proof_level
+from quorate.core.network.outdated_records import nodes_without_lease, stuck_stopping_nodes, unreachable_nodes
 from quorate.core.placement.replicas import has_replica
 from quorate.core.view.cluster_view import ClusterView
 
@@ -15,13 +15,13 @@ def suspend_obstacle(view: ClusterView, group: str) -> str:
     """Return the reason why a group must be killed, not frozen, when its node's lease expires; empty if none."""
     if not view.groups[group].record.suspend_limit_s:
         return "suspend_limit_s is 0"
-    if (level := required_level(view, group)) != "lease":
+    if (level := required_proof_level(view, group)) != "lease":
         return f"it requires the proof {level}"
     refusing = (spec for spec in view.resources_of.get(group, {}).values() if not spec.can_be_suspended)
     return next((f"the type of resource {spec.name} does not allow it" for spec in refusing), "")
 
 
-def update_suspended(view: ClusterView, node: int, report: Report) -> None:
+def update_node_liveness(view: ClusterView, node: int, report: Report) -> None:
     """Update the cache's sets of suspended, unreachable and lease-less nodes from the sentinel's report."""
     others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
     groups = set(report.suspended or ())
@@ -32,7 +32,7 @@ def update_suspended(view: ClusterView, node: int, report: Report) -> None:
         groups.update(group for group in owned if group in view.groups and not suspend_obstacle(view, group))
     view.suspended_nodes = others if report.suspended is None else others | {node}
     view.lapsed_nodes = view.suspended_nodes | nodes_without_lease(view, node, report)
-    view.silent_nodes = silent_nodes(view, node, report)
+    view.silent_nodes = unreachable_nodes(view, node, report)
     view.ending_nodes = stuck_stopping_nodes(view, node, report)
     view.suspended_groups = frozenset(groups)
 

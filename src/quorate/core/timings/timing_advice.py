@@ -20,16 +20,16 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.objects import LeaseChoice
 
-MEMBER_START_S: Final = 1.5
+ETCD_START_ALLOWANCE_S: Final = 1.5
 """The time that a takeover allows for the start of another etcd member, in seconds."""
-SAFETY_FACTOR: Final = 1.5
+LEASE_SAFETY_FACTOR: Final = 1.5
 """The recommended lease duration, as a multiple of the longest measured stall or outage."""
-DISK_LEASE_MS: Final = 12_000
+RECOMMENDED_DISK_LEASE_MS: Final = 12_000
 """With this lease, a group that cannot be suspended survives a network outage of 10 s."""
 DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_group", "virtual_machine"})
 
 
-def pairs_by_distance(view: ClusterView) -> dict[Locality, tuple[tuple[int, int], ...]]:
+def node_pairs_by_locality(view: ClusterView) -> dict[Locality, tuple[tuple[int, int], ...]]:
     """Return all pairs of nodes, grouped by locality: same subnet, different subnets, or different sites."""
     locations = locations_of(
         (known.record for _, known in sorted(view.nodes.items())), networks_without_heartbeats(view)
@@ -44,7 +44,7 @@ def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
     """Return the cluster's timings with the slowest heartbeat settings that any pair of nodes uses."""
     settings = heartbeat_settings_of(cluster)
     heartbeat_intervals = [
-        settings.timings(distance).pace for distance, pairs in pairs_by_distance(view).items() if pairs
+        settings.timings(distance).pace for distance, pairs in node_pairs_by_locality(view).items() if pairs
     ]
     base = settings.timings()
     return (
@@ -66,10 +66,10 @@ def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
         found_s = timings.suspicion_s + 2 * timings.store_election_s
     else:
         found_s = PROFILES[spec.profile].declaration_wait_s
-    return found_s + MEMBER_START_S + timings.takeover_bound_s
+    return found_s + ETCD_START_ALLOWANCE_S + timings.takeover_bound_s
 
 
-def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Problem]:
+def short_lease_warnings(view: ClusterView, timings: Timings, wall_s: float) -> list[Problem]:
     """Return a warning for each node that has recently stalled, or been isolated, for longer than its lease.
 
     All warnings recommend the same lease.
@@ -78,10 +78,10 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
     for node in sorted(view.lapses.keys() & view.nodes.keys()):
         for pause in view.lapses[node].record.pauses:
             length_s = pause.length_ms / 1000
-            needs_longer_lease = timings.lease_s - timings.heartbeat_s < length_s <= MAX_LEASE_S / SAFETY_FACTOR
+            needs_longer_lease = timings.lease_s - timings.heartbeat_s < length_s <= MAX_LEASE_S / LEASE_SAFETY_FACTOR
             if needs_longer_lease and pause.at_s > wall_s - PAUSES_KEPT_S:
                 too_long.setdefault((node, pause.kind), []).append(length_s)
-    lease_s = math.ceil(SAFETY_FACTOR * max(map(max, too_long.values()), default=0.0))
+    lease_s = math.ceil(LEASE_SAFETY_FACTOR * max(map(max, too_long.values()), default=0.0))
     return [
         warning(
             "lease_too_short_for_pauses",
@@ -112,7 +112,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
 
     usual_s = PROFILES[cluster.profile].lease_s
     return (
-        choice(DISK_LEASE_MS, "recommended: survives outages of 10 s"),
+        choice(RECOMMENDED_DISK_LEASE_MS, "recommended: survives outages of 10 s"),
         choice(round(1000 * usual_s), f"as now: killed after {usual_s:g} s"),
     )
 

@@ -22,7 +22,7 @@ class Measurements(LocalValue):
 
     machines: Mapping[str, MachineFacts]
     """The data collected from each machine that has responded."""
-    silent: Mapping[str, str] = {}
+    unreachable: Mapping[str, str] = {}
     """The machines that have not responded, each with the reason."""
     clocks_s: Mapping[str, float] = {}
     """By how many seconds the clock of each machine is ahead of that of the calling machine."""
@@ -55,16 +55,16 @@ class Measurements(LocalValue):
         return self.cluster != "" and not self.joining
 
 
-Check: TypeAlias = Callable[[Measurements], ValidationCheck]
+CheckFunction: TypeAlias = Callable[[Measurements], ValidationCheck]
 
 
-def check_result(area: str, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
+def build_check_result(area: str, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
     """Build the result of a validation check: failed, warning or passed, depending on `problems`."""
     result: CheckResult = "failed" if has_errors(problems) else "warning" if problems else "passed"
     return ValidationCheck(area=area, result=result, found=found, problems=tuple(problems))
 
 
-def where_of(machine: str) -> str:
+def machine_location(machine: str) -> str:
     """Return the location string (`Problem.where`) for a problem on one machine."""
     return f"node.{machine}"
 

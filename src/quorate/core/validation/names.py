@@ -9,12 +9,12 @@ import ipaddress
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
-from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
+from quorate.core.validation.measurements import Measurements, build_check_result, join_names, machine_location
 from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import ValidationCheck
 
 
-def check_names(measured: Measurements) -> ValidationCheck:
+def check_host_names(measured: Measurements) -> ValidationCheck:
     """Check the host names and machine ids, and to which addresses the names resolve."""
     problems: list[Problem] = []
     for host_name, machines in _duplicates({name: facts.host_name for name, facts in measured.machines.items()}):
@@ -26,7 +26,7 @@ def check_names(measured: Measurements) -> ValidationCheck:
             problems.append(
                 warning(
                     "validation_name_is_loopback",
-                    where=where_of(machine),
+                    where=machine_location(machine),
                     machine=machine,
                     host_name=facts.host_name,
                     address=loopback[0],
@@ -37,10 +37,15 @@ def check_names(measured: Measurements) -> ValidationCheck:
             host_name for other, host_name in _others(measured, machine) if _resolves_wrongly(measured, other, found)
         ]:
             problems.append(
-                warning("validation_names_not_found", where=where_of(machine), machine=machine, names=join_names(wrong))
+                warning(
+                    "validation_names_not_found",
+                    where=machine_location(machine),
+                    machine=machine,
+                    names=join_names(wrong),
+                )
             )
     host_names = join_names(facts.host_name for facts in measured.machines.values())
-    return check_result("names", f"host names: {host_names}", problems)
+    return build_check_result("names", f"host names: {host_names}", problems)
 
 
 def _duplicates(values: dict[str, str]) -> Iterable[tuple[str, list[str]]]:

@@ -13,7 +13,7 @@ from collections.abc import Set as AbstractSet
 from typing import Final
 
 from quorate.core.authority.timings import PROFILES
-from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
+from quorate.core.validation.measurements import Measurements, build_check_result, join_names, machine_location
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.text.formatting import pluralize
@@ -47,20 +47,20 @@ def common_networks(machines: Mapping[str, MachineFacts]) -> dict[str, dict[str,
 
 def check_networks(measured: Measurements) -> ValidationCheck:
     """Check the IP addresses of the machines, and the connectivity between them."""
-    problems = _address_problems(measured)
+    problems = _local_address_problems(measured)
     if not (measured.paths or _should_have_paths(measured)):
-        return check_result("networks", "the networks to other machines are not checked", problems)
+        return build_check_result("networks", "the networks to other machines are not checked", problems)
     working = sorted({path.network for path in measured.paths if _works(path)})
     if not working:
         problems.append(error("validation_no_common_network", machines=join_names(measured.machines)))
     if len(working) == 1 and not measured.has_only_nodes:
         problems.append(warning("validation_one_network", network=working[0]))
     problems += _blocked_ports(measured)
-    problems += _quality(measured.paths)
+    problems += _path_quality_problems(measured.paths)
     trips = [path.round_trip_us for path in measured.paths if path.round_trip_us >= 0]
     longest = f"; the longest round trip is {max(trips) / 1000:.2f} ms" if trips else ""
     networks = f": {', '.join(working)}" if working else ""
-    return check_result(
+    return build_check_result(
         "networks", f"{pluralize(len(working), 'network')} between the machines{networks}{longest}", problems
     )
 
@@ -72,7 +72,7 @@ def _should_have_paths(measured: Measurements) -> bool:
     return len(free) > (0 if measured.joining else 1)
 
 
-def _address_problems(measured: Measurements) -> list[Problem]:
+def _local_address_problems(measured: Measurements) -> list[Problem]:
     problems: list[Problem] = []
     for machine, facts in measured.machines.items():
         for one in facts.addresses:
@@ -80,7 +80,7 @@ def _address_problems(measured: Measurements) -> list[Problem]:
                 problems.append(
                     error(
                         "validation_address_twice",
-                        where=where_of(machine),
+                        where=machine_location(machine),
                         machine=machine,
                         address=one.address,
                         hardware=one.used_by,
@@ -89,7 +89,12 @@ def _address_problems(measured: Measurements) -> list[Problem]:
                 )
         if strict := join_names(one.interface for one in facts.addresses if one.strict_source_check):
             problems.append(
-                warning("validation_strict_source_check", where=where_of(machine), machine=machine, interfaces=strict)
+                warning(
+                    "validation_strict_source_check",
+                    where=machine_location(machine),
+                    machine=machine,
+                    interfaces=strict,
+                )
             )
     return problems
 
@@ -113,11 +118,13 @@ def _blocked_ports(measured: Measurements) -> list[Problem]:
             machines = join_names(path.sender for path in paths)
             problems.append(warning("validation_network_silent", network=network, machines=machines))
         else:
-            problems += _blocked_on(network, [path for path in paths if path.blocked_ports], connected)
+            problems += _blocked_port_problems(network, [path for path in paths if path.blocked_ports], connected)
     return problems
 
 
-def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: AbstractSet[tuple[str, str]]) -> list[Problem]:
+def _blocked_port_problems(
+    network: str, paths: Iterable[MeasuredPath], connected: AbstractSet[tuple[str, str]]
+) -> list[Problem]:
     senders: defaultdict[tuple[str, tuple[str, ...], bool], list[str]] = defaultdict(list)
     for path in paths:
         has_other_path = (path.sender, path.receiver) in connected
@@ -126,7 +133,7 @@ def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: Abstract
     for (receiver, ports, has_other_path), names in senders.items():
         problem = error(
             "validation_ports_blocked",
-            where=where_of(receiver),
+            where=machine_location(receiver),
             machine=receiver,
             senders=join_names(names),
             network=network,
@@ -137,13 +144,13 @@ def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: Abstract
     return problems
 
 
-def _quality(paths: Iterable[MeasuredPath]) -> list[Problem]:
+def _path_quality_problems(paths: Iterable[MeasuredPath]) -> list[Problem]:
     problems: list[Problem] = []
     limit_us = round(PROFILES["default"].store_heartbeat_s * 1e6)
     for path in paths:
         if path.received == 0:
             continue
-        where = where_of(path.receiver)
+        where = machine_location(path.receiver)
         sender, receiver, network = path.sender, path.receiver, path.network
         if (lost := path.sent - path.received) > max(1, MAX_PACKET_LOSS * path.sent):
             problems.append(

@@ -6,7 +6,7 @@ import ipaddress
 import string
 from collections.abc import Mapping
 
-from quorate.core.validation.measurements import Measurements, where_of
+from quorate.core.validation.measurements import Measurements, machine_location
 from quorate.core.validation.networks import common_networks
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error, quoted
@@ -40,7 +40,7 @@ def propose_cluster(
     """
     machines = measured.machines
     problems = [
-        error("machine_in_other_cluster", where=where_of(machine), machine=machine, cluster=facts.cluster)
+        error("machine_in_other_cluster", where=machine_location(machine), machine=machine, cluster=facts.cluster)
         for machine, facts in machines.items()
         if facts.cluster not in {"", cluster}
     ]
@@ -54,7 +54,10 @@ def propose_cluster(
     if len(machines) == 1:
         own = (ipaddress.ip_interface(f"{one.address}/{one.prefix_length}") for one in machines[first].addresses)
         common = {str(one.network): str(one.ip) for one in own if one.network.num_addresses > 1}
-    for_clients, for_nodes = _chosen(client_networks, common, problems), _chosen(networks, common, problems)
+    for_clients, for_nodes = (
+        _resolve_subnets(client_networks, common, problems),
+        _resolve_subnets(networks, common, problems),
+    )
     if not networks:
         broken = {path.network for path in measured.paths if not path.received or path.blocked_ports}
         usable = [subnet for subnet in common if subnet not in {*broken, *for_clients.values()}]
@@ -73,7 +76,7 @@ def propose_cluster(
     return ClusterProposal(nodes, *own_addresses)
 
 
-def _chosen(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
+def _resolve_subnets(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
     """Append to `problems` for each given subnet that not all machines share."""
     found = {}
     for name, text in given.items():

@@ -5,18 +5,18 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.quorum.votes import MAX_VOTERS
-from quorate.core.validation.measurements import Measurements, check_result, join_names
+from quorate.core.validation.measurements import Measurements, build_check_result, join_names
 from quorate.model.problems import warning
 from quorate.model.text.formatting import pluralize
 from quorate.schema.validation import ValidationCheck
 
-SAME_SITE_US: Final = 1000
+MAX_SAME_SITE_RTT_US: Final = 1000
 """Machines with a shorter round trip, in microseconds, count as machines of one site."""
 
 
 def check_quorum(measured: Measurements) -> ValidationCheck:
     """Check if the number of machines is enough for a majority after a failure."""
-    machines = len(measured.machines) + len(measured.silent)
+    machines = len(measured.machines) + len(measured.unreachable)
     if measured.joining:
         return _check_new_votes(measured)
     if measured.cluster or machines == 1:
@@ -28,7 +28,9 @@ def check_quorum(measured: Measurements) -> ValidationCheck:
         one, other = (join_names(site) for site in sites)
         problems.append(warning("validation_two_sites", one=one, other=other))
     survives = pluralize((machines - 1) // 2, "machine")
-    return check_result("quorum", f"a cluster of {machines} machines survives the loss of {survives} at once", problems)
+    return build_check_result(
+        "quorum", f"a cluster of {machines} machines survives the loss of {survives} at once", problems
+    )
 
 
 def _check_new_votes(measured: Measurements) -> ValidationCheck:
@@ -37,14 +39,14 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
     now, later = ((count - 1) // 2 for count in (measured.votes, votes))
     names, has = join_names(measured.joining), pluralize(votes, "vote")
     found = f"with {names}, the cluster has {has} and survives the loss of {later} of them at once (now: {now})"
-    return check_result("quorum", found, problems)
+    return build_check_result("quorum", found, problems)
 
 
 def _sites(measured: Measurements) -> list[set[str]]:
     """Group the machines into sites by minimum round-trip time; a busy machine would inflate the mean."""
     sites: list[set[str]] = []
     for path in (one for one in measured.paths if one.shortest_us >= 0):
-        near = path.shortest_us < SAME_SITE_US
+        near = path.shortest_us < MAX_SAME_SITE_RTT_US
         for ends in ({path.sender, path.receiver},) if near else ({path.sender}, {path.receiver}):
             joined = [site for site in sites if site & ends]
             sites = [site for site in sites if not site & ends] + [ends.union(*joined)]
@@ -57,4 +59,4 @@ def check_configuration(measured: Measurements) -> ValidationCheck:
         found = "the machines do not belong to a cluster yet"
         return ValidationCheck(area="configuration", result="not_applicable", found=found)
     count = pluralize(len(measured.cluster_problems), "problem")
-    return check_result("configuration", f"cluster {measured.cluster} has {count}", measured.cluster_problems)
+    return build_check_result("configuration", f"cluster {measured.cluster} has {count}", measured.cluster_problems)

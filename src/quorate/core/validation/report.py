@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.core.validation.clocks import check_clocks
-from quorate.core.validation.measurements import Check, Measurements, where_of
-from quorate.core.validation.names import check_names
+from quorate.core.validation.measurements import CheckFunction, Measurements, machine_location
+from quorate.core.validation.names import check_host_names
 from quorate.core.validation.networks import check_networks
 from quorate.core.validation.quorum import check_configuration, check_quorum
 from quorate.core.validation.software import check_reachability, check_software
@@ -16,11 +16,11 @@ from quorate.model.base import replace
 from quorate.model.problems import Severity
 from quorate.schema.validation import ValidatedMachine, ValidationCheck, ValidationReport, ValidationStatus
 
-CHECKS: Final[tuple[Check, ...]] = (
+VALIDATION_CHECKS: Final[tuple[CheckFunction, ...]] = (
     check_reachability,
     check_software,
     check_clocks,
-    check_names,
+    check_host_names,
     check_networks,
     check_storage,
     check_quorum,
@@ -30,7 +30,7 @@ CHECKS: Final[tuple[Check, ...]] = (
 
 def build_report(measured: Measurements, at: str) -> ValidationReport:
     """Run all validation checks on the measurements, and return the report with the timestamp `at`."""
-    checks = tuple(check(measured) for check in CHECKS)
+    checks = tuple(check(measured) for check in VALIDATION_CHECKS)
     if not measured.machines:
         missing = (replace(one, result="not_run", found="no machine has responded", problems=()) for one in checks[1:])
         checks = (checks[0], *missing)
@@ -39,13 +39,13 @@ def build_report(measured: Measurements, at: str) -> ValidationReport:
         *(
             ValidatedMachine(
                 name=name,
-                status=int(_status(checks, where_of(name))),
+                status=int(_status(checks, machine_location(name))),
                 clock_ahead_s=round(measured.clocks_s.get(name, 0.0), 3),
                 facts=facts,
             )
             for name, facts in measured.machines.items()
         ),
-        *(ValidatedMachine(name=name, status=0) for name in measured.silent),
+        *(ValidatedMachine(name=name, status=0) for name in measured.unreachable),
     )
     return ValidationReport(
         at=at,

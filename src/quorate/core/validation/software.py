@@ -7,13 +7,13 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
+from quorate.core.validation.measurements import Measurements, build_check_result, join_names, machine_location
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.text.formatting import pluralize
 from quorate.schema.validation import MachineFacts, ValidationCheck
 
-_STEPS: Final = {
+_SSH_REMEDIES: Final = {
     "Host key verification failed": "log in once by hand, and check the key of the machine",
     "Permission denied (": "allow your key there: ssh-copy-id {login}",
     "Could not resolve hostname": "correct the name, or give the address of the machine",
@@ -24,62 +24,64 @@ _STEPS: Final = {
 """Remedies, keyed by a substring of the error that ssh or the remote shell prints."""
 
 
-def _step(why: str, login: str) -> str:
-    found = (step for error_text, step in _STEPS.items() if error_text in why)
+def _ssh_remedy(why: str, login: str) -> str:
+    found = (step for error_text, step in _SSH_REMEDIES.items() if error_text in why)
     return next(found, "check that the machine is on, and has the package").format(login=shlex.quote(login))
 
 
 def check_reachability(measured: Measurements) -> ValidationCheck:
     """Check that every machine has responded, that none is a node of another cluster, and that new ones may join."""
     problems = [
-        warning("validation_node_silent", where=where_of(machine), node=machine)
+        warning("validation_node_silent", where=machine_location(machine), node=machine)
         if measured.cluster and machine not in measured.joining
         else error(
             "validation_machine_silent",
-            where=where_of(machine),
+            where=machine_location(machine),
             machine=machine,
             problem=why,
-            step=_step(why, measured.logins.get(machine, machine)),
+            step=_ssh_remedy(why, measured.logins.get(machine, machine)),
             login=measured.logins.get(machine, machine),
         )
-        for machine, why in measured.silent.items()
+        for machine, why in measured.unreachable.items()
     ]
     problems += [
-        warning("validation_machine_is_node", where=where_of(machine), machine=machine, cluster=facts.cluster)
+        warning("validation_machine_is_node", where=machine_location(machine), machine=machine, cluster=facts.cluster)
         for machine, facts in measured.machines.items()
         if facts.cluster != ("" if machine in measured.joining else measured.cluster)
     ]
-    problems += [replace(one, where=where_of(machine)) for machine, why in measured.joining.items() for one in why]
-    total = len(measured.machines) + len(measured.silent)
+    problems += [
+        replace(one, where=machine_location(machine)) for machine, why in measured.joining.items() for one in why
+    ]
+    total = len(measured.machines) + len(measured.unreachable)
     found = f"{len(measured.machines)} of {pluralize(total, 'machine')} responded"
     if asked := measured.joining.keys() & measured.machines.keys():
         accepted = join_names(machine for machine in asked if not measured.joining[machine])
         found += f"; cluster {measured.cluster} would accept {accepted or 'no new machine'}"
-    return check_result("machines", found, problems)
+    return build_check_result("machines", found, problems)
 
 
 def check_software(measured: Measurements) -> ValidationCheck:
     """Check that each machine has the software that a node needs, and that all have the same versions."""
     problems = [
-        replace(problem, where=where_of(machine))
+        replace(problem, where=machine_location(machine))
         for machine, facts in measured.machines.items()
         for problem in facts.problems
     ]
     found = []
     for program, versions in {
-        "Quorate": _versions(measured, lambda facts: facts.quorate),
-        "etcd": _versions(measured, lambda facts: facts.etcd),
-        "Python": _versions(measured, lambda facts: facts.python),
-        "Linux": _versions(measured, lambda facts: facts.kernel),
+        "Quorate": _machines_by_version(measured, lambda facts: facts.quorate),
+        "etcd": _machines_by_version(measured, lambda facts: facts.etcd),
+        "Python": _machines_by_version(measured, lambda facts: facts.python),
+        "Linux": _machines_by_version(measured, lambda facts: facts.kernel),
     }.items():
         summary = "; ".join(f"{version} on {join_names(machines)}" for version, machines in versions.items())
         found.append(f"{program} {next(iter(versions)) if len(versions) == 1 else summary}")
         if len(versions) > 1:
             problems.append(warning("validation_versions_differ", program=program, versions=summary))
-    return check_result("software", ", ".join(found), [*problems, *_missing_programs(measured)])
+    return build_check_result("software", ", ".join(found), [*problems, *_missing_programs(measured)])
 
 
-def _versions(measured: Measurements, version: Callable[[MachineFacts], str]) -> dict[str, list[str]]:
+def _machines_by_version(measured: Measurements, version: Callable[[MachineFacts], str]) -> dict[str, list[str]]:
     found: defaultdict[str, list[str]] = defaultdict(list)
     for machine, facts in measured.machines.items():
         found[version(facts) or "missing"].append(machine)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.core.quorum.member_health import SLOW_MS
-from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
+from quorate.core.quorum.member_health import SLOW_FSYNC_MS
+from quorate.core.validation.measurements import Measurements, build_check_result, join_names, machine_location
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import MachineFacts, ValidationCheck
 
-NO_DISK: Final = "it has no such disk, or is a node of a cluster"
+NO_DISK_REASON: Final = "it has no such disk, or is a node of a cluster"
 """The reason for not testing a disk that a machine does not report."""
 
 
@@ -20,16 +20,20 @@ def _lock_problems(measured: Measurements) -> list[Problem]:
     for machine, trials in measured.locks.items():
         for path, outcome in trials.items():
             if outcome == "taken":
-                found.append(error("validation_lock_not_shared", where=where_of(machine), machine=machine, path=path))
+                found.append(
+                    error("validation_lock_not_shared", where=machine_location(machine), machine=machine, path=path)
+                )
             elif outcome == "other_folder":
-                found.append(error("validation_folder_not_shared", where=where_of(machine), machine=machine, path=path))
+                found.append(
+                    error("validation_folder_not_shared", where=machine_location(machine), machine=machine, path=path)
+                )
     return found
 
 
 def _path_problems(measured: Measurements) -> list[Problem]:
     found = []
     for machine in sorted(measured.machines.keys() & (measured.joining or measured.machines).keys()):
-        seen, where = measured.machines[machine].storage, where_of(machine)
+        seen, where = measured.machines[machine].storage, machine_location(machine)
         for path, key in measured.storage.items():
             if path not in seen:
                 found.append(error("validation_storage_not_checked", where=where, machine=machine, path=path))
@@ -52,14 +56,14 @@ def _reservation_problems(measured: Measurements) -> list[Problem]:
         return []
     found: list[Problem] = []
     for disk in sorted({disk for facts in measured.machines.values() for disk in facts.disks}):
-        uses = {machine: facts.disks.get(disk, NO_DISK) for machine, facts in measured.machines.items()}
+        uses = {machine: facts.disks.get(disk, NO_DISK_REASON) for machine, facts in measured.machines.items()}
         trials = {machine: trial[disk] for machine, trial in measured.reservations.items() if disk in trial}
         holder = next((machine for machine, outcome in trials.items() if outcome == "held"), "")
         if not holder:
             why = "; ".join(f"{machine}: {use}" for machine, use in uses.items() if use) or "the disk has refused it"
             found.append(warning("validation_reservation_not_tried", disk=disk, why=why))
         for machine in measured.reservations.keys() - {holder} if holder else ():
-            where, outcome = where_of(machine), trials.get(machine, "not_seen")
+            where, outcome = machine_location(machine), trials.get(machine, "not_seen")
             if outcome == "taken":
                 found.append(
                     error("validation_reservation_taken", where=where, machine=machine, disk=disk, holder=holder)
@@ -74,7 +78,7 @@ def _reservation_problems(measured: Measurements) -> list[Problem]:
 def check_storage(measured: Measurements) -> ValidationCheck:
     """Check the fsync latency, and whether locks and reservations work on the shared storage."""
     problems = [
-        replace(problem, where=where_of(machine))
+        replace(problem, where=machine_location(machine))
         for machine, facts in measured.machines.items()
         for problem in facts.storage_problems
     ]
@@ -86,13 +90,17 @@ def check_storage(measured: Measurements) -> ValidationCheck:
         return ValidationCheck(area="storage", result="not_run", found=found)
     problems += [
         warning(
-            "validation_disk_slow", where=where_of(machine), machine=machine, time_ms=round(sync_ms), limit_ms=SLOW_MS
+            "validation_disk_slow",
+            where=machine_location(machine),
+            machine=machine,
+            time_ms=round(sync_ms),
+            limit_ms=SLOW_FSYNC_MS,
         )
         for machine, sync_ms in times.items()
-        if sync_ms > SLOW_MS
+        if sync_ms > SLOW_FSYNC_MS
     ]
     summary = ", ".join(f"{sync_ms:.1f} ms on {machine}" for machine, sync_ms in times.items())
     parts = [f"mean time until a write is durable: {summary}"] if times else []
     if unknown and measured.has_only_nodes:
         parts.append(f"no etcd member reports about its disk on {join_names(unknown)}")
-    return check_result("storage", "; ".join(parts), problems)
+    return build_check_result("storage", "; ".join(parts), problems)

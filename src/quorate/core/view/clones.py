@@ -40,7 +40,7 @@ def instance_health(view: ClusterView, instance: str) -> InstanceHealth:
     return "absent" if any(one.awaits_node_check for one in down) else "starts"
 
 
-def working_nodes(view: ClusterView, group: str) -> list[int]:
+def healthy_instance_nodes(view: ClusterView, group: str) -> list[int]:
     """Return the nodes on which the cloned group has a healthy instance."""
     return sorted(
         node for node, instance in view.instances.get(group, {}).items() if instance_health(view, instance) == "works"
@@ -66,7 +66,7 @@ def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
     return None if health == "works" else Reason(code=code, node=node, subject=needed.name)
 
 
-def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:
+def nodes_with_required_instances(view: ClusterView, group: GroupSpec) -> frozenset[int]:
     """Return the nodes on which the clone instances that `group` depends on are healthy or expected soon.
 
     An instance that is only starting qualifies on the group's current owner. If no node has healthy instances, as after
@@ -87,7 +87,7 @@ def _is_coming(view: ClusterView, why: Reason | None) -> bool:
     return needed.copies >= len(view.nodes) and (known is None or not view.owner_is_up(known.record))
 
 
-def groups_that_need(view: ClusterView, instance: str) -> list[str]:
+def dependent_group_names(view: ClusterView, instance: str) -> list[str]:
     """Return the names of the groups that depend on this clone instance and may still run on its node."""
     name, node = view.groups[stored_id(instance)].record.name.casefold(), instance_node(instance)
     found = []

@@ -351,7 +351,7 @@ class ClusterView:
             _replace_entry(self._statuses_of, group, int(node), self.facts.get((int(node), group)))
             self.dirty.add(group)
             if (known := self.assignments.get(group)) is not None and known.record.phase != "run":
-                self._count_group(group)
+                self._update_occupancy(group)
         elif rest.startswith("replica/"):
             resource = rest.removeprefix("replica/")
             _replace_entry(self.replicas, resource, int(node), record.read(ReplicaStatus))
@@ -382,7 +382,7 @@ class ClusterView:
                 self.forced = record.read(ForcedQuorum)
             case keys.SPEC_QUORUM:
                 self.quorum = record.read(QuorumSpec)
-                self._count_votes()
+                self._update_voters()
             case keys.SPEC_FAULT_DOMAINS:
                 self.fault_domains = record.read(FaultDomainTree)
             case keys.BACKUP:
@@ -397,12 +397,12 @@ class ClusterView:
         if (at := instance_node(group)) and (record.value is None or group not in self.groups):
             _replace_entry(self.instances, stored_id(group), at, None if record.value is None else group)
             self._derive_instance(group)
-        self._count_group(group)
+        self._update_occupancy(group)
         self.dirty.add(group)
 
     def _store_node(self, node: int, record: _Record) -> None:
         record.put(self.nodes, node, NodeSpec)
-        self._count_votes()
+        self._update_voters()
         for instances in self.instances.values():  # an instance's name contains the name of its node
             if (instance := instances.get(node)) is not None:
                 self._derive_instance(instance)
@@ -429,7 +429,7 @@ class ClusterView:
 
     def _group_changed(self, group: str) -> None:
         self._derive_instances(group)
-        self._count_group(group)
+        self._update_occupancy(group)
         self.dirty.add(group)
 
     def _derive_instances(self, group: str) -> None:
@@ -454,14 +454,14 @@ class ClusterView:
             for spec in filter(may_be_cloned, self.resources_of.get(stored.record.id, {}).values()):
                 made = members[instance_id(spec.id, node)] = instance_resource(spec, node)
                 self.resources[made.id] = Versioned(made, self.resources[spec.id].revision)
-        self._count_group(instance)
+        self._update_occupancy(instance)
         self.dirty.add(instance)
 
     def _touch_group_of(self, resource: str) -> None:
         if (known := self.resources.get(resource)) is not None:
             self.dirty.add(known.record.group)
 
-    def _count_group(self, group: str) -> None:
+    def _update_occupancy(self, group: str) -> None:
         spec, assignment = self.groups.get(group), self.assignments.get(group)
         if spec is None or assignment is None:
             self.occupancy.put(group, None)
@@ -469,7 +469,7 @@ class ClusterView:
         group_status = self.group_status(assignment.record)
         self.occupancy.put(group, allocation_of(spec.record, self.intent(group), assignment.record, group_status))
 
-    def _count_votes(self) -> None:
+    def _update_voters(self) -> None:
         votes = {node: (known.record.votes, known.record.vote_pending) for node, known in self.nodes.items()}
         quorum = self.quorum_spec
         votes[QUORUM_VOTER] = (quorum.votes, quorum.vote_pending)

@@ -12,10 +12,10 @@ from quorate.model.base import LocalValue, MutableState
 
 MAX_CLOCK_SKEW_S: Final = 3.0
 """The tolerated clock skew between two nodes when their reported times are compared, in seconds."""
-FUTURE_TIMES_KEPT: Final = 10_000
+MAX_FUTURE_TIMESTAMPS: Final = 10_000
 
 
-class FutureTimes(MutableState):
+class FutureTimestampTracker(MutableState):
     """Remembers when this node first saw each recorded timestamp that lay in its future (decision 0216).
 
     Such a timestamp comes from a node whose clock is ahead, or this node's clock was set back. A wait of a few seconds
@@ -29,7 +29,7 @@ class FutureTimes(MutableState):
         if at_s <= wall_s and at_s not in self._met_s:
             return at_s
         met_s = self._met_s[at_s] = min(self._met_s.pop(at_s, wall_s), wall_s)
-        if len(self._met_s) > FUTURE_TIMES_KEPT:
+        if len(self._met_s) > MAX_FUTURE_TIMESTAMPS:
             del self._met_s[next(iter(self._met_s))]
         return met_s
 
@@ -48,7 +48,7 @@ class DecisionTime(LocalValue):
     """For each node: since when the deciding node has seen it up in its current incarnation (wall clock)."""
     joining_since_s: Mapping[int, float] = {}
     """For each node: since when the deciding node has seen its join request (wall clock)."""
-    future_times: FutureTimes | None = None
+    future_times: FutureTimestampTracker | None = None
     """Clamps timestamps from skewed clocks; None in explanations and dry runs, which use them unchanged."""
     when: Callable[[float], str] = _no_time_text
     """Formats a wall-clock time as the end of a sentence, such as " at 22:07". Empty if the time is unknown."""

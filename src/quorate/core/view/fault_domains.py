@@ -11,16 +11,16 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.fault_domains import KINDS, FaultDomain, FaultDomainKind, FaultDomainTree
 from quorate.model.cluster.nodes import NodeSpec
 
-Domains = Mapping[str, FaultDomain]
+FaultDomainsByName = Mapping[str, FaultDomain]
 """Fault domains by their names in lower case."""
 
 
-def created_domains(view: ClusterView) -> FaultDomainTree:
+def configured_domains(view: ClusterView) -> FaultDomainTree:
     """Return the fault domains that administrators have created or described."""
     return view.fault_domains.record if view.fault_domains is not None else FaultDomainTree()
 
 
-def path_of(spec: NodeSpec) -> tuple[str, ...]:
+def node_domain_names(spec: NodeSpec) -> tuple[str, ...]:
     """Return the names of the fault domains that contain a node, the largest first."""
     return tuple(name for _, name in _places(spec.site, spec.fault_domain))
 
@@ -33,7 +33,7 @@ def _places(site: str, inner: tuple[str, ...]) -> Iterator[tuple[FaultDomainKind
 
 def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDomain]:
     """Return all fault domains by lowercase name. Ignore the location of the node `without`."""
-    found = dict(created_domains(view).domains)
+    found = dict(configured_domains(view).domains)
     for node, known in sorted(view.nodes.items()):
         parent = ""
         for kind, name in _places(known.record.site, known.record.fault_domain) if node != without else ():
@@ -41,7 +41,7 @@ def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDoma
     return found
 
 
-def domain_path(domains: Domains, name: str) -> tuple[FaultDomain, ...]:
+def domain_path(domains: FaultDomainsByName, name: str) -> tuple[FaultDomain, ...]:
     """Return the fault domain with this name and its ancestors, the outermost first."""
     found: list[FaultDomain] = []
     while (one := domains.get(name.casefold())) is not None and len(found) < len(KINDS):
@@ -50,9 +50,11 @@ def domain_path(domains: Domains, name: str) -> tuple[FaultDomain, ...]:
     return tuple(found)
 
 
-def nodes_inside(view: ClusterView, name: str) -> frozenset[int]:
+def nodes_in_domain(view: ClusterView, name: str) -> frozenset[int]:
     """Return the nodes that a fault domain contains, directly or in smaller fault domains."""
     folded = name.casefold()
     return frozenset(
-        node for node, known in view.nodes.items() if folded in {one.casefold() for one in path_of(known.record)}
+        node
+        for node, known in view.nodes.items()
+        if folded in {one.casefold() for one in node_domain_names(known.record)}
     )

@@ -70,7 +70,7 @@ class Allocation(LocalValue):
         return node in (self.node, self.leaving)
 
 
-NO_LOAD = NodeLoad()
+EMPTY_LOAD = NodeLoad()
 
 
 class Occupancy:
@@ -92,7 +92,7 @@ class Occupancy:
 
     def load(self, node: int) -> NodeLoad:
         """Return a node's load. The caller must not modify the result."""
-        return self._loads.get(node, NO_LOAD)
+        return self._loads.get(node, EMPTY_LOAD)
 
     def allocation(self, group: str) -> Allocation | None:
         """Return the node and capacity that are allocated to a group; None if it has no allocation."""
@@ -135,7 +135,7 @@ class Occupancy:
             self._shares[group] = allocation
 
     def _add(self, group: str, allocation: Allocation, sign: int) -> None:
-        load = self._changing(allocation.node)
+        load = self._writable_load(allocation.node)
         _note(load.hosts, group, sign)
         for name, amount in allocation.demand.items():
             load.used[name] = load.used.get(name, 0) + sign * amount
@@ -143,7 +143,7 @@ class Occupancy:
             load.classes[entry] += sign
         if not allocation.leaving:
             return
-        load = self._changing(allocation.leaving)
+        load = self._writable_load(allocation.leaving)
         _note(load.leaving, group, sign)
         for name, amount in allocation.demand.items():
             load.used[name] = load.used.get(name, 0) + sign * amount
@@ -151,7 +151,7 @@ class Occupancy:
             if entry[0] in _WHILE_IT_RUNS:
                 load.classes[entry] += sign
 
-    def _changing(self, node: int) -> NodeLoad:
+    def _writable_load(self, node: int) -> NodeLoad:
         load = self._loads.get(node)
         if load is None or node not in self._own:
             load = self._loads[node] = load.copy() if load is not None else NodeLoad()

@@ -16,7 +16,7 @@ from quorate.model.messages.reasons import CAUSES, PROOFS, REASONS
 from quorate.model.resources.workload import Reason, ResourceState, shown_state
 from quorate.model.text.formatting import pluralize, readable, state_phrase
 
-NameOf = Callable[[int], str]
+NodeNameLookup = Callable[[int], str]
 """A function that returns the name of a node for its number."""
 
 
@@ -34,7 +34,7 @@ _PAST: Final = {
 """Past tense of the verbs that occur in the reasons stored in assignments."""
 
 
-def reason_sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
+def reason_sentence(reason: Reason, name_of: NodeNameLookup, *, past: bool = False) -> str:
     """Format a reason as text, without a capital letter and a final period."""
     message = REASONS.get(reason.code)
     if message is None:
@@ -85,7 +85,7 @@ def node_name(view: ClusterView, node: int) -> str:
     return f"{name} (evicted)" if is_taken else name
 
 
-def node_title(view: ClusterView, node: int) -> str:
+def node_label(view: ClusterView, node: int) -> str:
     """Return the name of a node as it appears in a sentence, such as "node web1"."""
     return with_kind(node_name(view, node))
 

@@ -16,15 +16,15 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.core.authority.messages import Heard
 from quorate.core.quorum.member_rollback import (
-    DifferentData,
-    LogAhead,
-    OlderLog,
-    StartLater,
-    decide_start,
+    DataMismatch,
+    DelayStart,
+    LogAheadOfCluster,
+    LogRollback,
+    decide_member_start,
     detect_local_rollback,
     detect_rollback,
     has_majority_without_member,
-    reason_to_stop,
+    rollback_requiring_stop,
     seems_quorate_while_stopped,
 )
 from quorate.model.base import CorruptData, Value, decode, encode
@@ -70,7 +70,7 @@ class MemberAge:
         self._node = context.node
         self._data_dir = data_dir = context.file_paths.store / member_name(context.node)
         self._seen_file = seen_file = context.file_paths.seen_logs
-        self.blocked_by: OlderLog | LogAhead | DifferentData | None = None
+        self.blocked_by: LogRollback | LogAheadOfCluster | DataMismatch | None = None
         """Why the member must not run until it has been rebuilt. None if the member may run."""
         self.damage = ""
         """Why the member cannot start with its files. Empty if no damage is known."""
@@ -97,12 +97,12 @@ class MemberAge:
     @property
     def is_corrupt(self) -> bool:
         """True if the member's files are corrupt, or its data differs from the other members'."""
-        return bool(self.damage) or isinstance(self.blocked_by, DifferentData)
+        return bool(self.damage) or isinstance(self.blocked_by, DataMismatch)
 
     @property
     def needs_rebuild(self) -> bool:
         """True if the etcd member must be rebuilt, and has no unique changes for an administrator to review."""
-        return not isinstance(self.blocked_by, LogAhead) and (self.is_corrupt or self.blocked_by is not None)
+        return not isinstance(self.blocked_by, LogAheadOfCluster) and (self.is_corrupt or self.blocked_by is not None)
 
     def last_seen_log(self, node: int) -> MemberLog | None:
         """Return the latest Raft log position received for a node's etcd member, or None."""
@@ -127,9 +127,9 @@ class MemberAge:
             self._own = log_end
         except UnreadableWal as problem:
             log.warning("database member", detail=f"the age of the data on this disk is not known: {problem}")
-        blocked_reason: OlderLog | LogAhead | DifferentData | None = load_blocked_reason(self._blocked_file)
+        blocked_reason: LogRollback | LogAheadOfCluster | DataMismatch | None = load_blocked_reason(self._blocked_file)
         if blocked_reason is None and is_torn:
-            blocked_reason = OlderLog((), than_data=True)
+            blocked_reason = LogRollback((), than_data=True)
         if blocked_reason is not None:
             await self._block_member(blocked_reason)
             return False
@@ -145,11 +145,11 @@ class MemberAge:
         while removals == self._removals:
             report = self._context.report
             heard = report.heard if report is not None else ()
-            match decide_start(self._own, heard, self._seen, self._other_voters(), boot_time_s() - began_s):
-                case OlderLog() | LogAhead() as found:
+            match decide_member_start(self._own, heard, self._seen, self._other_voters(), boot_time_s() - began_s):
+                case LogRollback() | LogAheadOfCluster() as found:
                     await self._block_member(found)
                     return False
-                case StartLater(older=running, refused_by=refused_by):
+                case DelayStart(older=running, refused_by=refused_by):
                     if not logged and refused_by:
                         log.warning(
                             "database member",
@@ -199,7 +199,7 @@ class MemberAge:
             return
         self._compared = True
         if (ahead or previous) and removals == self._removals:
-            await self._block_member(LogAhead(()) if ahead else OlderLog(()))
+            await self._block_member(LogAheadOfCluster(()) if ahead else LogRollback(()))
 
     def record_progress(self, member: int, last_entry: int, *, led: bool) -> None:
         """Record the running etcd member's Raft log position, and whether it has a leader.
@@ -225,24 +225,24 @@ class MemberAge:
         match self.blocked_by:
             case None:
                 return ""
-            case OlderLog(than_data=True):
+            case LogRollback(than_data=True):
                 return "its data file is newer than its WAL: the files were copied while the member ran"
-            case OlderLog(seen_by=()):
+            case LogRollback(seen_by=()):
                 return "its disk has the data of a removed etcd member: a copy or a snapshot was restored"
-            case OlderLog(seen_by=(self._node,)):
+            case LogRollback(seen_by=(self._node,)):
                 return (
                     "its disk is older than what this node remembers of it: a copy or a snapshot of the etcd "
                     "member was restored"
                 )
-            case OlderLog(seen_by=nodes):
+            case LogRollback(seen_by=nodes):
                 seen = ", ".join(map(str, nodes))
                 return (
                     f"its disk is older than the data that node {seen} has seen on it: a copy or a snapshot was "
                     "restored"
                 )
-            case DifferentData(what=what):
+            case DataMismatch(what=what):
                 return what
-            case LogAhead(of=nodes):
+            case LogAheadOfCluster(of=nodes):
                 older = f"an older disk of node {', '.join(map(str, nodes))}" if nodes else "older data"
                 return (
                     "its disk has changes that the cluster database does not have: the cluster started without this "
@@ -289,7 +289,7 @@ class MemberAge:
             return
         if self._last_progress is not None and detect_rollback(self._own, report.heard) is not None:
             led = await self._has_leader()
-            older = reason_to_stop(self._own, self._context.heard(), self._voters(), led=led)
+            older = rollback_requiring_stop(self._own, self._context.heard(), self._voters(), led=led)
             if older is not None:
                 await self._block_member(older)
         if self.blocked_by is None and not self._compared and has_majority_without_member(report.heard, self._voters()):
@@ -306,21 +306,21 @@ class MemberAge:
 
     async def block_diverged(self, what: str) -> None:
         """Stop the local etcd member and block its restart, because its data differs from the majority's."""
-        await self._block_member(DifferentData(what))
+        await self._block_member(DataMismatch(what))
         self._context.send_to_sentinel(EndProcess("etcd"))
 
-    async def _block_member(self, found: OlderLog | LogAhead | DifferentData) -> None:
+    async def _block_member(self, found: LogRollback | LogAheadOfCluster | DataMismatch) -> None:
         """Block the etcd member and persist the reason. A rollback is not persisted: each start detects it."""
         self.blocked_by, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
         log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")
         try:
             match found:
-                case LogAhead(of=nodes):
+                case LogAheadOfCluster(of=nodes):
                     await in_thread(write_file, self._blocked_file, encode(BlockedMember(ahead_of=nodes)))
-                case DifferentData(what=what):
+                case DataMismatch(what=what):
                     await in_thread(write_file, self._blocked_file, encode(BlockedMember(differs=what)))
-                case OlderLog():
+                case LogRollback():
                     pass
             if removals != self._removals:
                 self._blocked_file.unlink(missing_ok=True)
@@ -333,15 +333,15 @@ def blocked_member_file(data_dir: Path) -> Path:
     return data_dir.with_name(f"{data_dir.name}.kept-down")
 
 
-def load_blocked_reason(path: Path) -> LogAhead | DifferentData | None:
+def load_blocked_reason(path: Path) -> LogAheadOfCluster | DataMismatch | None:
     """Return the persisted reason why the etcd member must not start, or None if it may start."""
     try:
         found = decode(path.read_bytes(), BlockedMember, str(path))
     except FileNotFoundError:
         return None
     except (OSError, CorruptData):
-        return LogAhead(())  # the file exists, but its reason cannot be read
-    return DifferentData(found.differs) if found.differs else LogAhead(found.ahead_of)
+        return LogAheadOfCluster(())  # the file exists, but its reason cannot be read
+    return DataMismatch(found.differs) if found.differs else LogAheadOfCluster(found.ahead_of)
 
 
 def load_seen_logs(path: Path) -> dict[int, MemberLog]:

@@ -20,14 +20,14 @@ from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.quorum.member_health import (
     MemberHealth,
-    compare_data,
+    compare_data_hashes,
     find_corruption,
     find_failure_cause,
     parse_fsync_metrics,
     port_in_use_message,
 )
-from quorate.core.quorum.member_rollback import LogAhead, OlderLog
-from quorate.core.timings.member_timings import is_profile_changing, wanted_election_ms
+from quorate.core.quorum.member_rollback import LogAheadOfCluster, LogRollback
+from quorate.core.timings.member_timings import desired_election_timeout_ms, is_profile_changing
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.problems import Problem, error
@@ -220,7 +220,7 @@ class MemberHealthTask:
                 others[name] = await self._etcd_client.digest(url, self._context.key_prefix, revision)
             except EtcdError:
                 continue  # that member does not run, or has not reached this revision
-        distrusted, what = compare_data(own, others, len(self._view.authority.voters))
+        distrusted, what = compare_data_hashes(own, others, len(self._view.authority.voters))
         self._differs, self._disagrees = (what, "") if distrusted else ("", what)
         if distrusted:
             self._trust(False)
@@ -282,12 +282,12 @@ class MemberHealthTask:
         if not self._responses:
             return reported_ms
         found_ms = election_ms_of(self._pid)
-        return found_ms if is_profile_changing(self._view) or found_ms != wanted_election_ms(self._view) else 0
+        return found_ms if is_profile_changing(self._view) or found_ms != desired_election_timeout_ms(self._view) else 0
 
     def _disk_age(self) -> DiskAge:
-        if isinstance(self._age.blocked_by, OlderLog):
+        if isinstance(self._age.blocked_by, LogRollback):
             return "older"
-        return "ahead" if isinstance(self._age.blocked_by, LogAhead) or self._lost_changes() else ""
+        return "ahead" if isinstance(self._age.blocked_by, LogAheadOfCluster) or self._lost_changes() else ""
 
 
 def election_ms_of(pid: int) -> int:

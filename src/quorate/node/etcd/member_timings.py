@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.timings.member_timings import (
+    desired_election_timeout_ms,
+    is_profile_applied,
     is_profile_changing,
-    is_profile_settled,
-    must_restart,
-    wanted_election_ms,
+    must_restart_member,
 )
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -49,16 +49,16 @@ class MemberTimingsTask:
         context, view, known = self._context, self._view, self._view.cluster
         if known is None or context.report is None or not context.is_up():
             return
-        if must_restart(view, context.node) and not context.report.silent:
+        if must_restart_member(view, context.node) and not context.report.silent:
             self._restart()
-        if is_profile_changing(view) and is_profile_settled(view) and context.leads():
+        if is_profile_changing(view) and is_profile_applied(view) and context.leads():
             settled = Put(keys.SPEC_CLUSTER, encode(replace(known.record, settled_profile=known.record.profile)))
             await context.store.commit([guard(keys.SPEC_CLUSTER, known)], [settled])
 
     def _restart(self) -> None:
         context = self._context
         runs_with_ms = election_ms_of(context.processes.get("etcd", 0))
-        if runs_with_ms in {0, wanted_election_ms(self._view)}:
+        if runs_with_ms in {0, desired_election_timeout_ms(self._view)}:
             return  # the member has restarted, and its report will say so
         if self._member.start_existing(context.own_spec(), context.nodes()):
             log.info("timings", detail=f"the etcd member restarts for profile {self._view.cluster_spec.profile}")

@@ -14,9 +14,9 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.quorum import votes
-from quorate.core.quorum.light_witness_view import gives_up_vote, is_evicted_and_down, loses_member
+from quorate.core.quorum.light_witness_view import is_evicted_and_down, must_remove_etcd_member, should_give_up_vote
 from quorate.core.quorum.outlook import forced_out_voters, storage_vote_obstacle
-from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
+from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -190,7 +190,7 @@ class VoterTask:
                 known = view.nodes[node]
                 spec = replace(known.record, votes=int(has), vote_pending=pending)
                 await self._record(f"{keys.SPEC_NODE}{node}", known, spec)
-            case votes.ForgetForcedQuorum():
+            case votes.ClearForcedQuorum():
                 await self._forget_force()
             case votes.VoteWait(why=why):
                 self.wait_reason = why
@@ -216,8 +216,8 @@ class VoterTask:
 
 def _nodes_losing_vote(view: ClusterView) -> set[int]:
     if view.quorum_spec.model == "light_witness":
-        return {node for node in view.nodes if gives_up_vote(view, node)}
-    return {node for node in view.nodes if loses_member(view, node) or gives_up_vote_when_stopping(view, node)}
+        return {node for node in view.nodes if should_give_up_vote(view, node)}
+    return {node for node in view.nodes if must_remove_etcd_member(view, node) or is_giving_up_vote(view, node)}
 
 
 def _witness_url(spec: QuorumSpec) -> str:

@@ -19,12 +19,12 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S, depends_on_store
 from quorate.core.housekeeping.key_rotation import (
     ConflictingKeys,
+    has_missed_rotation,
     key_generation,
-    key_holders,
     keys_to_adopt,
-    missed_step,
-    next_state,
-    participants,
+    next_rotation_state,
+    nodes_with_new_keys,
+    rotation_participants,
 )
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
@@ -160,7 +160,9 @@ class KeyReplacementTask:
     async def _record_next_step(self) -> None:
         known = self._view.key_change
         next_change = (
-            next_state(known.record, self._statuses(), participants(self._view)) if known is not None else None
+            next_rotation_state(known.record, self._statuses(), rotation_participants(self._view))
+            if known is not None
+            else None
         )
         if known is not None and next_change is not None:
             guard = Unchanged(keys.KEY_CHANGE, known.revision)
@@ -209,7 +211,7 @@ class KeyReplacementTask:
         If no other node has newer keys, the record is wrong and the rotation starts over.
         """
         held = await in_thread(key_files.read_keys, self._directory)
-        if missed_step(known.record, held.key_progress) and known.record.number > 1:
+        if has_missed_rotation(known.record, held.key_progress) and known.record.number > 1:
             others = _newest(await self._query_others(), held)
             if others is not None:
                 await self._use(held, others)
@@ -227,7 +229,7 @@ class KeyReplacementTask:
             return key_files.accept_new_keys(held, new) if new is not None else None
         if held.key_progress.number != change.number:  # this node was off when the others accepted the new keys
             return _newest(
-                await self._query_others(key_holders(change, self._statuses(), self._view.authority.up())), held
+                await self._query_others(nodes_with_new_keys(change, self._statuses(), self._view.authority.up())), held
             )
         return key_files.use_new_keys(held) if change.step == "send" else key_files.reject_old_keys(held)
 
@@ -235,7 +237,9 @@ class KeyReplacementTask:
         if held.coming is not None and held.coming.number == change.number:
             return held.coming  # this node got the new keys before its restart
         nodes_with_keys = [
-            node for node in key_holders(change, self._statuses(), self._view.authority.up()) if node != self._node
+            node
+            for node in nodes_with_new_keys(change, self._statuses(), self._view.authority.up())
+            if node != self._node
         ]
         if not nodes_with_keys:
             return await in_thread(key_files.generate_keys, self._context.identity.cluster_id, change.number)

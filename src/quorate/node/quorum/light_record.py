@@ -8,7 +8,7 @@ from __future__ import annotations
 import secrets
 from typing import Final
 
-from quorate.core.quorum.light_witness import RECORD_LOST, RECORD_OLDER
+from quorate.core.quorum.light_witness import RECORD_LOST_MESSAGE, RECORD_ROLLED_BACK_MESSAGE
 from quorate.model.quorum.light_address import LightKind
 from quorate.model.quorum.light_witness import BOTH, CLOSED, LightRecord, next_record
 from quorate.node.context import NodeContext
@@ -105,8 +105,8 @@ class LightWitnessClient:
         if not self.reached or self._state_file is None:
             return ""
         if self.record is None:
-            return RECORD_LOST if self.state_file.state.seen else ""
-        return RECORD_OLDER if self.record.generation < self.state_file.state.seen else ""
+            return RECORD_LOST_MESSAGE if self.state_file.state.seen else ""
+        return RECORD_ROLLED_BACK_MESSAGE if self.record.generation < self.state_file.state.seen else ""
 
     def names_another(self) -> bool:
         """Return True if the light witness's record allows only another node to continue alone."""

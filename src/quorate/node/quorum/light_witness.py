@@ -14,15 +14,15 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.peers import PeerUnreachable
 from quorate.core.quorum.light_witness import (
-    Blocked,
+    ArbitrationDelays,
     ContinueAlone,
-    ReplaceRecord,
-    WaitingTimes,
+    ReplaceWitnessRecord,
     WitnessInputs,
+    WitnessWait,
     light_witness_step,
     may_remove_other_vote,
 )
-from quorate.core.quorum.light_witness_view import all_stopped_using_witness, has_head_start, wanted_holder
+from quorate.core.quorum.light_witness_view import desired_record_holder, has_head_start, is_witness_unused
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
 from quorate.model.cluster.nodes import NodeSpec
@@ -93,7 +93,7 @@ class LightWitnessTask:
         Some etcd membership changes must wait until this returns "".
         """
         if light_kind(self._context.quorum_spec) is None or (
-            self._context.quorum_spec.model != "light_witness" and all_stopped_using_witness(self._context.view)
+            self._context.quorum_spec.model != "light_witness" and is_witness_unused(self._context.view)
         ):
             return ""
         return self._access.why_not_closed()
@@ -217,10 +217,10 @@ class LightWitnessTask:
         needed = pair.has_leader and witness_inputs.wanted != CLOSED and holder in {self._context.node, CLOSED}
         await self._members.write_with_both(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
         step = light_witness_step(
-            witness_inputs, WaitingTimes(self._context.timings.suspicion_s, NO_GROUPS_DELAY_S), access.won_record
+            witness_inputs, ArbitrationDelays(self._context.timings.suspicion_s, NO_GROUPS_DELAY_S), access.won_record
         )
         match step:
-            case ReplaceRecord(holder=wanted):
+            case ReplaceWitnessRecord(holder=wanted):
                 back_to_both = wanted == BOTH and (
                     state_file.state.removing in pair.ids or not self._temporary_member.is_stopped
                 )
@@ -228,7 +228,7 @@ class LightWitnessTask:
                     await access.swap(wanted, alone=not pair.has_leader)
             case ContinueAlone() if pair.spec is not None:
                 await self.start_temporary_member(pair.spec)
-            case Blocked(why=why):
+            case WitnessWait(why=why):
                 self._set_reason(access.problem or why)
             case ContinueAlone() | None:
                 self._why = ""
@@ -269,7 +269,7 @@ class LightWitnessTask:
             voters=pair.voters,
             applied=bool(other) and self._context.hears(other) and self._members.has_applied_vote(pair),
             confirmed=self._members.is_confirmed(pair),
-            wanted=context.node if begun else wanted_holder(context.view, context.node, other),
+            wanted=context.node if begun else desired_record_holder(context.view, context.node, other),
             coordinates=context.leads(),
             doubt=access.in_doubt,
         )

@@ -17,7 +17,7 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_launch_command
 from quorate.core.authority.timings import PROFILES
-from quorate.core.quorum.storage_claims import ControlMode, hears_active_node, wanted_mode
+from quorate.core.quorum.storage_claims import ControlMode, desired_control_mode, has_active_peer
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -196,7 +196,7 @@ class QuorumResourceTask:
         context, spec = self._context, self._context.quorum_spec
         now = boot_time_s()
         report = context.report
-        if report is None or hears_active_node(report.heard):
+        if report is None or has_active_peer(report.heard):
             self._alone_since = now
         has_storage = spec.kind in {"directory", "block_device"}
         if not has_storage and self._running is None:
@@ -212,7 +212,7 @@ class QuorumResourceTask:
         lease_held = report is not None and report.lease_until > now
         own = context.own_spec()
         alone = spec.model == "disk_only" or not any(node.votes for node in context.nodes())
-        mode = wanted_mode(
+        mode = desired_control_mode(
             here=spec.model in MEMBER_MODELS or bool(spec.votes or spec.vote_pending),
             leaving=self._leaving,
             lease_held=lease_held,

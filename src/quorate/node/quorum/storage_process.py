@@ -26,12 +26,12 @@ from quorate.adapters.quorum_storage.factory import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,
+    QuorumStorageController,
     ReadClaim,
     ReleaseControl,
     RenewClaim,
     StartMember,
     StopMember,
-    StorageControl,
     TakeControl,
 )
 from quorate.model.base import CorruptData, Value, decode, encode, replace
@@ -132,7 +132,7 @@ class QuorumStorageProcess:
         self._lease: LeaseReader | None = None
         self._order: StorageOrder | None = None
         self._storage: QuorumStorage | None = None
-        self._storage_control: StorageControl | None = None
+        self._storage_control: QuorumStorageController | None = None
         self._control: Control | None = None
         self._claims: dict[tuple[str, int, str, int], Claim] = {}
         self._stopping = False
@@ -207,7 +207,7 @@ class QuorumStorageProcess:
             ends_with_holder = self._storage.lock_ends_with_holder
         except OSError:
             ends_with_holder = False
-        self._storage_control = StorageControl(timings, lock_ends_with_holder=ends_with_holder)
+        self._storage_control = QuorumStorageController(timings, lock_ends_with_holder=ends_with_holder)
 
     # ---------------------------------------------------------------- the loop
 
@@ -259,7 +259,7 @@ class QuorumStorageProcess:
 
     # ---------------------------------------------------------------- the storage
 
-    async def _read_claim(self, storage_control: StorageControl) -> None:
+    async def _read_claim(self, storage_control: QuorumStorageController) -> None:
         assert self._storage is not None
         try:
             seen = await self._storage.evidence()
@@ -286,7 +286,7 @@ class QuorumStorageProcess:
         self._claims = {key: claim} if key is not None and claim is not None else {}
         return ClaimStatus(key, free=claim is None or seen.yielded, locked=seen.locked)
 
-    async def _claim(self, storage_control: StorageControl, order: StorageOrder, still: Claim | None) -> None:
+    async def _claim(self, storage_control: QuorumStorageController, order: StorageOrder, still: Claim | None) -> None:
         assert self._storage is not None
         sent_at = boot_time_s()
         newest = Progress(self._state.term, self._state.index)
@@ -310,7 +310,7 @@ class QuorumStorageProcess:
         if boot_time_s() >= sent_at + storage_control.timings.heartbeat_s:
             await self._renew(storage_control, order)  # a slow mount can outlast the claim
 
-    async def _renew(self, storage_control: StorageControl, order: StorageOrder) -> None:
+    async def _renew(self, storage_control: QuorumStorageController, order: StorageOrder) -> None:
         assert self._control is not None
         sent_at = boot_time_s()
         try:
@@ -323,7 +323,7 @@ class QuorumStorageProcess:
         storage_control.on_renewed(sent_at)
         self._record_progress(self._control.claim.progress)
 
-    def _data_in_doubt(self, storage_control: StorageControl, order: StorageOrder) -> bool:
+    def _data_in_doubt(self, storage_control: QuorumStorageController, order: StorageOrder) -> bool:
         """Return True if it is time to check that the quorum storage has the etcd member's data.
 
         The check runs only while the member is stopped, so that hung storage never delays stopping it.
@@ -332,7 +332,7 @@ class QuorumStorageProcess:
             return False
         return self._has_data is None or boot_time_s() >= self._check_data_at
 
-    async def _check_data(self, storage_control: StorageControl, order: StorageOrder) -> None:
+    async def _check_data(self, storage_control: QuorumStorageController, order: StorageOrder) -> None:
         """Check whether the quorum storage still has the etcd member's data.
 
         A member that has lost its data can never start again, so its vote must be removed. Only a response from the
@@ -383,7 +383,9 @@ class QuorumStorageProcess:
             self._update_status(lacks_data=False, code="", problem="", remedy="")
         self._update_status(lacks_data=False)
 
-    async def _release_storage(self, storage_control: StorageControl, order: StorageOrder, reason: str) -> None:
+    async def _release_storage(
+        self, storage_control: QuorumStorageController, order: StorageOrder, reason: str
+    ) -> None:
         assert self._control is not None
         _log(f"this node releases the quorum storage: {reason}")
         await self._control.give_up(permanently=order.retired)
@@ -401,7 +403,7 @@ class QuorumStorageProcess:
     def _may_create(self, order: StorageOrder) -> bool:
         return order.may_create and self._state.created != order.member
 
-    async def _start(self, storage_control: StorageControl, order: StorageOrder) -> None:
+    async def _start(self, storage_control: QuorumStorageController, order: StorageOrder) -> None:
         assert self._control is not None
         directory = Path(self._control.data_dir) / order.member
         if not self._has_data:
@@ -420,7 +422,7 @@ class QuorumStorageProcess:
         self._forget_check()  # the member may be creating its data now
         self._update_status(runs=True, authorities=order.authorities)
 
-    async def _stop_member(self, storage_control: StorageControl, timeout_s: float) -> None:
+    async def _stop_member(self, storage_control: QuorumStorageController, timeout_s: float) -> None:
         """Stop the etcd member, and report the loss of the quorum storage if the claim expires meanwhile.
 
         If its writes hang, as on NFS, even a killed member exits only when they return, and another node can take over.
@@ -433,7 +435,7 @@ class QuorumStorageProcess:
         finally:
             expiry.cancel()
 
-    def _check_member_process(self, storage_control: StorageControl) -> None:
+    def _check_member_process(self, storage_control: QuorumStorageController) -> None:
         order = self._order
         if storage_control.member_running and not self._member.running:
             storage_control.ended(boot_time_s(), after_s=self._member.ran_s)

@@ -24,7 +24,7 @@ from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, list_static_routes, restore_routes
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import children_of, process_state
-from quorate.core.authority.lease import Suspend
+from quorate.core.authority.lease import FreezeGroups
 from quorate.core.authority.messages import GroupLimit
 from quorate.files import cgroups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
@@ -99,7 +99,7 @@ class Freezer:
 
     # ---------------------------------------------------------------- freezing
 
-    def suspend(self, order: Suspend, *, block_addresses: Callable[[], bool]) -> None:
+    def suspend(self, order: FreezeGroups, *, block_addresses: Callable[[], bool]) -> None:
         """Freeze the groups listed in `order`, and start killing all others.
 
         If this misses the deadline in `order`, the kernel kills the sentinel. `block_addresses` returns True if

@@ -6,7 +6,7 @@ from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.lease import Lease
 from quorate.core.authority.messages import Heard
 from quorate.core.network.liveness import PeerMonitor
-from quorate.core.network.sessions import CLAIM_KEPT_S
+from quorate.core.network.sessions import DUPLICATE_NODE_EXPIRY_S
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 
 
@@ -32,7 +32,7 @@ def summarize_peers(
             log_in_use=beat.log_in_use,
             log_led=beat.log_led,
             seen_log=exchange.own_log_seen.get(beat.sender.node),
-            refuses=now - exchange.refused_at.get(beat.sender.node, -CLAIM_KEPT_S) < CLAIM_KEPT_S,
+            refuses=now - exchange.refused_at.get(beat.sender.node, -DUPLICATE_NODE_EXPIRY_S) < DUPLICATE_NODE_EXPIRY_S,
             suspended=beat.suspended,
             at=at,
         )

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Acknowledgement, Heartbeat
-from quorate.core.network.paths import MTU_PROBE_EVERY, PeerPaths
-from quorate.core.network.sessions import Envelope, PeerSessions, Receipt, SenderIdentity
+from quorate.core.network.paths import HEARTBEATS_PER_MTU_PROBE, PeerPaths
+from quorate.core.network.sessions import Envelope, HeartbeatVerdict, PeerSessions, SenderIdentity
 from quorate.model.quorum.member_log import MemberLog
 from quorate.wire.heartbeat import Frame
 
@@ -58,7 +58,7 @@ class HeartbeatExchange:
 
         It needs no acknowledgement, because the regular heartbeat gets one.
         """
-        if message.serial % MTU_PROBE_EVERY:
+        if message.serial % HEARTBEATS_PER_MTU_PROBE:
             return None
         return self._frame(
             node,
@@ -102,7 +102,7 @@ class HeartbeatExchange:
 
     def receive_heartbeat(
         self, frame: Frame, heartbeat: Heartbeat, network: str, now: float, timeout_s: float
-    ) -> Receipt:
+    ) -> HeartbeatVerdict:
         """Validate a heartbeat, and update the statistics of its network path.
 
         `timeout_s` is the heartbeat timeout between the two nodes.

@@ -11,13 +11,13 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings, transition_timings
-from quorate.core.authority.lease import Effect, Lease, LeaseState
+from quorate.core.authority.lease import Lease, LeaseEffect, LeaseState
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal, Report
 from quorate.core.authority.suspension import SuspendLimitsByGroup
 from quorate.core.authority.timings import Timings
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
-from quorate.core.network.resting_peers import RestingPeers
+from quorate.core.network.resting_peers import HeartbeatPauseTracker
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.heard_peers import summarize_peers
@@ -50,7 +50,7 @@ class Send(NamedTuple):
     frame: Frame
 
 
-Output = Send | Report | Effect
+Output = Send | Report | LeaseEffect
 
 
 class HeardFrame(NamedTuple):
@@ -109,7 +109,7 @@ class SentinelLoop:
         self.lease.ended = ended
         self.links = PeerMonitor(self.paces)
         self.exchange = HeartbeatExchange(sessions(session), self.paces)
-        self.resting = RestingPeers(node, self._excuse)
+        self.resting = HeartbeatPauseTracker(node, self._excuse)
         self.peers: Mapping[int, tuple[str, ...]] = {}
         """The nodes, each with the networks on which this node can reach it."""
         self.log: MemberLog | None = None
@@ -180,7 +180,7 @@ class SentinelLoop:
         self.exchange.sessions.recorded = dict(state.lease.order.members)
         for one in sorted(state.heard, key=lambda one: one.at):
             frame = one.frame
-            if not frame.acknowledges and self.resting.may_rest(state.lease.order, frame.message.sender):
+            if not frame.acknowledges and self.resting.may_pause(state.lease.order, frame.message.sender):
                 # This session was accepted before the re-exec. After a rest, its echo is too old to prove that again.
                 frame = frame._replace(envelope=frame.envelope._replace(echo_sent_at=one.at, echo_here=False))
             self.receive(one.network, frame, one.at)
@@ -194,7 +194,7 @@ class SentinelLoop:
         """Set the peers, each with the networks on which this node can reach it."""
         for node in self.peers:
             if peers.get(node) != self.peers[node]:
-                self.resting.wake(node, now)
+                self.resting.resume(node, now)
         self.peers = peers
         self.exchange.paths.set_paths(dict(peers), now)
 
@@ -243,12 +243,12 @@ class SentinelLoop:
             reply = self.exchange.reply_frame(frame, network, own, refused=receipt.refused)
             self._outputs.append(Send(node, network, reply))
         if not receipt.proves_peer_alive:
-            self.resting.wake(node, now)  # the peer may need a newer heartbeat to echo
+            self.resting.resume(node, now)  # the peer may need a newer heartbeat to echo
             return
         self._heard[node, network] = HeardFrame(network, frame, now)
         news = self.links.record_heartbeat(heartbeat, network, frame.envelope.session, now)
         before = self.lease.order.epoch
-        self.lease.learn_epoch(heartbeat)
+        self.lease.adopt_epoch(heartbeat)
         self._record_newest(frame, heartbeat, now)
         if frame.acknowledges:
             contained = self.lease.acknowledgement_in(heartbeat, frame.envelope.echo_sent_at)
@@ -258,11 +258,11 @@ class SentinelLoop:
         if acknowledgement is not None:
             reply = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
             self._outputs.append(Send(node, network, reply))
-        if self.resting.may_rest(self.lease.order, heartbeat.sender):
+        if self.resting.may_pause(self.lease.order, heartbeat.sender):
             # The next report carries the changes. After a fault every node has some, and each report covers all nodes.
             self._let_rest(network, frame, heartbeat, now)
             return
-        self.resting.wake(node, now)
+        self.resting.resume(node, now)
         if news or self.lease.order.epoch != before:
             self._report(now)
 
@@ -271,7 +271,7 @@ class SentinelLoop:
         node, paths = heartbeat.sender.node, self.exchange.paths
         if self.resting.record_heartbeat(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
             intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to initiate
-            self.resting.rest(heartbeat.sender, now + intervals * self.paces.of(node).heartbeat_s)
+            self.resting.pause(heartbeat.sender, now + intervals * self.paces.of(node).heartbeat_s)
             if not frame.rests:
                 self._send_to((node,), now, is_regular=False)
 
@@ -375,7 +375,7 @@ class SentinelLoop:
         released = self.lease.released_epoch
         effects = self.lease.tick(now)
         self._outputs += effects
-        silent = frozenset(self.links.silent_peers(now))
+        silent = frozenset(self.links.unreachable_peers(now))
         if now >= self._schedule.next_at:
             self._send_heartbeats(now, due_only=True)
         if silent != self._silent or effects or now >= self._report_due_at():
@@ -414,9 +414,9 @@ class SentinelLoop:
         intervals = self._schedule.take_due(now, all_peers=not due_only)
         nodes = [node for node in self.peers if node != self.node and self.paces.of(node).heartbeat_s in intervals]
         if self.lease.order.may_rest:
-            self.resting.wake_on_fault(self._working(now))
+            self.resting.resume_on_fault(self._working(now))
             for node in nodes:
-                self.resting.wake_if_due(node, now)
+                self.resting.resume_if_due(node, now)
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
     def _working(self, now: float) -> set[object]:
@@ -485,7 +485,7 @@ class SentinelLoop:
                 released_epoch=lease.released_epoch,
                 acting=lease.acting(now),
                 heard=summarize_peers(self.links, self.lease, self.exchange, self.paces, now),
-                silent=self.links.silent_peers(now),
+                silent=self.links.unreachable_peers(now),
                 unsettled=lease.order.unsettled,
                 watchdog_s=self.watchdog_s,
                 order=lease.order if with_order else None,

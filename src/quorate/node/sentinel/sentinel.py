@@ -22,9 +22,17 @@ import tomllib
 from typing import Final, cast
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
-from quorate.core.authority.lease import EXPIRED, DaemonHung, KillFrozenExcept, LeaseExtended, Resume, StopAll, Suspend
+from quorate.core.authority.lease import (
+    LEASE_EXPIRED_REASON,
+    FreezeGroups,
+    KillFrozenGroups,
+    PublishLeaseExpiry,
+    ReportDaemonHang,
+    StopAllResources,
+    ThawGroups,
+)
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
-from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, HeartbeatTiming
+from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, HeartbeatTiming
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import harden, lock_for_process, log
@@ -328,23 +336,23 @@ class Sentinel:
                     self._network.send(node, network, frame)
                 case Report():
                     self._daemon_connection.send(output)
-                case StopAll(incarnation=incarnation, reason=reason):
+                case StopAllResources(incarnation=incarnation, reason=reason):
                     self._terminate_all(incarnation, reason)
-                case Suspend() | KillFrozenExcept() | Resume():
+                case FreezeGroups() | KillFrozenGroups() | ThawGroups():
                     self._use_freezer(output)
-                case LeaseExtended(incarnation=incarnation, until=until, ending_s=ending_s):
+                case PublishLeaseExpiry(incarnation=incarnation, until=until, ending_s=ending_s):
                     self._lease_renewed = True
                     self._handles_server.handles.begin_incarnation(incarnation)
                     self._lease_page.write(
                         incarnation_hash(incarnation),
                         until,
-                        freezing_s=FREEZING_FRACTION * ending_s if self._freezer else 0.0,
-                        stop_timeout_s=ENDING_FRACTION * ending_s,
+                        freezing_s=FREEZE_DEADLINE_FRACTION * ending_s if self._freezer else 0.0,
+                        stop_timeout_s=KILL_DEADLINE_FRACTION * ending_s,
                     )
                     self._address_guard.renew(until)
                     self._watchdog.arm()  # a node gets its first lease right after its admission
                     self.loop.watchdog_s = self._watchdog.armed_s
-                case DaemonHung():
+                case ReportDaemonHang():
                     pass  # the coordinator role is already released; `HangDetector` decides about a kill
 
     def _replace_programs(self) -> None:
@@ -462,27 +470,27 @@ class Sentinel:
         else:
             self.loop.limit_suspension(None)
 
-    def _use_freezer(self, effect: Suspend | KillFrozenExcept | Resume | None) -> None:
+    def _use_freezer(self, effect: FreezeGroups | KillFrozenGroups | ThawGroups | None) -> None:
         """Freeze, thaw or check the groups. If that fails, terminate all of this node's resources."""
         if self._freezer is None or self.loop.lease.revoked:
             return
         try:
             match effect:
-                case Suspend():
+                case FreezeGroups():
                     self._freezer.suspend(effect, block_addresses=self._address_guard.revoke)
-                case KillFrozenExcept(groups=groups):
+                case KillFrozenGroups(groups=groups):
                     self._freezer.keep_only(groups)
-                case Resume(by=by):
+                case ThawGroups(by=by):
                     self._freezer.resume(by)
                 case None:
                     self._freezer.check(boot_time_s())
         except OSError as problem:
-            self.loop.terminate(f"{EXPIRED}, and {problem}", boot_time_s())
+            self.loop.terminate(f"{LEASE_EXPIRED_REASON}, and {problem}", boot_time_s())
 
     def _terminate_all(self, incarnation: str, reason: str) -> None:
         log(f"{TERMINATE_LOG_PREFIX} of incarnation {incarnation}: {reason}")
         self._lease_page.write(
-            incarnation_hash(incarnation), 0.0, stop_timeout_s=ENDING_FRACTION * self.loop.lease.ending_s
+            incarnation_hash(incarnation), 0.0, stop_timeout_s=KILL_DEADLINE_FRACTION * self.loop.lease.ending_s
         )
         self._address_guard.revoke()
         if self._freezer is not None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.forced_epoch import on_newer_timeline, on_older_timeline
+from quorate.core.authority.forced_epoch import peers_on_newer_timeline, peers_on_older_timeline
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
@@ -14,7 +14,7 @@ def abandon_replaced_store(context: NodeContext) -> bool:
 
     Return True in that case; the daemon must then exit. etcd cannot detect this: a sole voter contacts no other member.
     """
-    newer = {one.peer.node: one.epoch for one in on_newer_timeline(context.known_epoch, context.heard())}
+    newer = {one.peer.node: one.epoch for one in peers_on_newer_timeline(context.known_epoch, context.heard())}
     if not newer:
         return False
     context.membership.give_up()
@@ -32,7 +32,7 @@ def abandon_replaced_store(context: NodeContext) -> bool:
 
 def replaced_node_problems(context: NodeContext) -> list[Problem]:
     """Return an error for each node that may still run groups from before a forced quorum."""
-    nodes = {one.peer.node for one in on_older_timeline(context.known_epoch, context.heard()) if one.up}
+    nodes = {one.peer.node for one in peers_on_older_timeline(context.known_epoch, context.heard()) if one.up}
     nodes |= set() if context.is_up() else context.membership.replaced_nodes
     names = (spec.name for spec in context.nodes() if spec.node in nodes)
     return [error("lost_node_still_runs", where=f"node.{name}", node=name) for name in names]

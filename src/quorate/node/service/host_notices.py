@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from quorate.core.failover.leftovers import disk_resources, may_use_disk
 from quorate.core.group_run import UpdateSpec
-from quorate.core.placement.replicas import possible_nodes
+from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.resources.agents import is_agent
@@ -45,7 +45,7 @@ class HostNotifier:
             other: view.resources[other].record.name if other in view.resources else other
             for other in providers(spec.depends_on)
         }
-        owners = [view.nodes[node].record for node in possible_nodes(view, spec)] if spec.is_replicated else []
+        owners = [view.nodes[node].record for node in possible_owner_nodes(view, spec)] if spec.is_replicated else []
         return RelatedNames(
             group.record.name if group is not None else spec.group,
             names,

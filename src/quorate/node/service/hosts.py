@@ -22,9 +22,17 @@ from pathlib import Path
 
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.programs.program_locks import ProgramLocks
-from quorate.core.replication.adoption import Adopt
-from quorate.core.replication.durability import ActiveSetting, UseSetting
-from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
+from quorate.core.replication.adoption import AdoptData
+from quorate.core.replication.durability import ActiveSyncSetting, ApplySyncSetting
+from quorate.core.replication.replica import (
+    CloseReplica,
+    CreateInitialData,
+    FollowPrimary,
+    OpenReplica,
+    RebuildReplica,
+    ReplicaState,
+    SealReplica,
+)
 from quorate.model.base import replace
 from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.replication import ALONE, CommitQuorum
@@ -205,23 +213,23 @@ class HostConnections:
             )
 
         match wanted.step:
-            case Open():
+            case OpenReplica():
                 connection.open(spec)
-            case Close():
+            case CloseReplica():
                 connection.close(spec.id, deleted=False)
-            case Create():
+            case CreateInitialData():
                 connection.send_replica_step(order("create"))
-            case Seal():
+            case SealReplica():
                 connection.send_replica_step(order("seal"))
-            case Follow(primary=primary, request=request):
+            case FollowPrimary(primary=primary, request=request):
                 connection.send_replica_step(replace(order("follow", primary), request=request))
-            case Rebuild(primary=primary, adoption=adoption):
+            case RebuildReplica(primary=primary, adoption=adoption):
                 connection.send_replica_step(
                     replace(order("rebuild", primary), adoption=self._adoption(spec, adoption))
                 )
-            case Adopt(adoption=adoption):
+            case AdoptData(adoption=adoption):
                 connection.send_replica_step(replace(order("adopt"), adoption=self._adoption(spec, adoption)))
-            case UseSetting(setting=setting):
+            case ApplySyncSetting(setting=setting):
                 connection.send_replica_step(order("acknowledge", setting=setting))
 
     def _adoption(self, spec: ResourceSpec, number: int) -> Adoption:
@@ -237,7 +245,9 @@ class HostConnections:
         in_force = None
         if report.since is not None:
             members = tuple(sorted(numbers[name] for name in report.members if name in numbers))
-            in_force = ActiveSetting(setting=CommitQuorum(members=members, copies=report.copies), since=report.since)
+            in_force = ActiveSyncSetting(
+                setting=CommitQuorum(members=members, copies=report.copies), since=report.since
+            )
         state = ReplicaState(
             number=report.number,
             data=report.data,

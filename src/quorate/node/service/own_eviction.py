@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.core.membership.eviction_steps import may_leave
+from quorate.core.membership.eviction_steps import is_ready_for_eviction
 from quorate.model.cluster.nodes import EvictedNode
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -49,7 +49,7 @@ class OwnEviction:
                 "cluster destroyed", detail=f"cluster {name} is being destroyed; this node stops and keeps its files"
             )
             self._run_loop.spawn(self._shutdown.run())
-        elif may_leave(context.view, context.node) and context.is_up() and not self._shutdown.in_progress:
+        elif is_ready_for_eviction(context.view, context.node) and context.is_up() and not self._shutdown.in_progress:
             log.info("own eviction", detail="this node is evicted: it leaves the cluster")
             self._run_loop.spawn(self._shutdown.run(after=self.wait_unlisted))
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.authority.forced_epoch import on_older_timeline
+from quorate.core.authority.forced_epoch import peers_on_older_timeline
 from quorate.core.network.discovery import network_metrics
-from quorate.core.quorum.recovery import working_members
+from quorate.core.quorum.recovery import nodes_with_etcd_leader
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.wire import sentinel_channel as channel
@@ -51,8 +51,8 @@ class PeerEndpoints:
         heard = {one.peer.node for one in context.heard() if not one.silent}
         silent_nodes = frozenset(spec.node for spec in context.nodes()) - heard - {context.node}
         searches = not context.cache_updated_at or context.cache_age_s() >= SEARCH_AFTER_S
-        working = working_members(context.known_epoch, context.heard()) if searches else frozenset()
-        replaced = frozenset(one.peer.node for one in on_older_timeline(context.known_epoch, context.heard()))
+        working = nodes_with_etcd_leader(context.known_epoch, context.heard()) if searches else frozenset()
+        replaced = frozenset(one.peer.node for one in peers_on_older_timeline(context.known_epoch, context.heard()))
         if (silent_nodes, working, replaced) != (self._silent_nodes, self._working, self._replaced):
             self._silent_nodes, self._working, self._replaced = silent_nodes, working, replaced
             self.update_endpoints()

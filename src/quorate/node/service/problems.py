@@ -6,8 +6,8 @@ import datetime as dt
 
 from quorate.control.nodes.rebuild_member import failed_tasks_warning, member_failure_error, stale_member_data_error
 from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_problem, store_outage_remedy
-from quorate.core.explain.remedies import step_to_install
-from quorate.core.membership.versions import functional_level, incompatibility
+from quorate.core.explain.remedies import version_mismatch_remedy
+from quorate.core.membership.versions import functional_level, incompatibility_reason
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model.base import LocalValue
@@ -127,7 +127,7 @@ class NodeProblems(LocalValue):
         view, name = self.context.view, self.context.own_spec().name
         if functional_level(view) <= OWN_SOFTWARE.release:
             return None
-        why, steps = incompatibility(view, self.context.node, OWN_SOFTWARE), step_to_install(view, name)
+        why, steps = incompatibility_reason(view, self.context.node, OWN_SOFTWARE), version_mismatch_remedy(view, name)
         return error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps)
 
     def _taken_port(self) -> Problem | None:

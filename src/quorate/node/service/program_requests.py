@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.programs.group_data import name_problem
-from quorate.core.programs.program_locks import MAX_LOCKS, ProgramLocks
+from quorate.core.programs.group_data import validate_key_name
+from quorate.core.programs.program_locks import MAX_LOCKS_PER_RESOURCE, ProgramLocks
 from quorate.model.base import CorruptData, decode
 from quorate.model.problems import error
 from quorate.model.resources.workload import ResourceSpec
@@ -115,10 +115,10 @@ class ProgramRequests:
         name = _lock_name(message)
         if method != "PUT":
             return error_response(405, error("program_path_unknown", method=method, path=message.request.path))
-        if problem := name_problem(name):
+        if problem := validate_key_name(name):
             return error_response(400, problem)
         if self._locks.is_full(host, resource, name):
-            return error_response(507, error("locks_too_many", most=MAX_LOCKS))
+            return error_response(507, error("locks_too_many", most=MAX_LOCKS_PER_RESOURCE))
         view = self._context.view
         holder = self._locks.acquire(host, resource, name, view.resources_of[view.resources[resource].record.group])
         if holder == resource:

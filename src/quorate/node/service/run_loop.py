@@ -10,7 +10,7 @@ from contextvars import Context
 
 from quorate.core.authority.forced_epoch import is_superseded
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
-from quorate.core.authority.step_context import RuleNote
+from quorate.core.authority.step_context import RuleLogEntry
 from quorate.core.group_run import BringOnline
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
@@ -174,7 +174,7 @@ class RunLoop:
                     case GroupSettled(group=group, online=online):
                         with self._context.supervisor.catch_errors("decision log"):
                             self._log.log_group_state(group, online=online)
-                    case RuleNote(rule=rule, branch=branch, node=node, detail=detail):
+                    case RuleLogEntry(rule=rule, branch=branch, node=node, detail=detail):
                         with self._context.supervisor.catch_errors("decision log"):
                             self._log.log_rule(rule, branch, node, detail)
                     case AssignmentDecided(assignment=assignment):

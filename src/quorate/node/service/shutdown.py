@@ -11,7 +11,7 @@ import contextlib
 from collections.abc import Awaitable, Callable
 
 from quorate.core.placement.choose import placement_violation
-from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
+from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put, guard
@@ -97,7 +97,7 @@ class Shutdown:
         context, view = self._context, self._context.view
         try:
             async with asyncio.timeout(VOTE_REMOVAL_TIMEOUT_S):
-                while gives_up_vote_when_stopping(view, context.node) and (
+                while is_giving_up_vote(view, context.node) and (
                     context.node in view.authority.voters | view.authority.pending_voters
                 ):
                     await context.stepped()

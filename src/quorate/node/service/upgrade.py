@@ -12,8 +12,8 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
-from quorate.core.membership.versions import incompatibility, software_of
+from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_upgrade
+from quorate.core.membership.versions import incompatibility_reason, software_of
 from quorate.files.path_rights import change_problem
 from quorate.model.base import CorruptData, decode, replace
 from quorate.model.cluster.versions import Software
@@ -94,7 +94,7 @@ class UpgradeTask:
             self._report_replacement()
             request = pending_upgrade(context.view, context.node)
             is_new = request not in {"", context.membership.software.upgrade}  # a result may not be recorded yet
-            if is_new and context.cache_updated_at and next_upgrade(context.view) == context.node:
+            if is_new and context.cache_updated_at and next_node_to_upgrade(context.view) == context.node:
                 await self._upgrade(request)
             installed = context.membership.software.installed_version
             if context.settings.upgrade_automatically and installed not in {"", self._tried_version}:
@@ -138,7 +138,7 @@ class UpgradeTask:
             offered = decode(output.splitlines()[-1], Software, "software")
         except (CorruptData, IndexError) as problem:
             raise UpgradeRefused(f"the next release does not say which release it is: {problem}") from problem
-        if why := incompatibility(self._context.view, self._context.node, offered):
+        if why := incompatibility_reason(self._context.view, self._context.node, offered):
             raise UpgradeRefused(why)
 
     async def _try_state(self, python: str) -> None:

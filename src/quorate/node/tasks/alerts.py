@@ -16,7 +16,13 @@ from typing import Final
 
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets
-from quorate.core.alerts.cluster_alerts import AlertTracker, Phase, due_messages, surplus_alerts, with_result
+from quorate.core.alerts.cluster_alerts import (
+    AlertTracker,
+    NotificationPhase,
+    alerts_to_prune,
+    due_notifications,
+    with_delivery_result,
+)
 from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
@@ -39,7 +45,7 @@ MAX_DUTY_CYCLE: Final = 0.02
 CACHE_DELAY_S: Final = 0.3
 """Seconds until the cache has a newly written alert."""
 
-_Message = tuple[Alert, AlertReceiver, Phase]
+_Message = tuple[Alert, AlertReceiver, NotificationPhase]
 
 
 class _Result(LocalValue):
@@ -47,7 +53,7 @@ class _Result(LocalValue):
 
     alert: str
     receiver: str
-    phase: Phase
+    phase: NotificationPhase
     at_s: float
     problem: str
 
@@ -140,7 +146,7 @@ class AlertTask:
             return
         waiting = self._busy | {result.receiver for result in self._results}
         due = dict[str, list[_Message]]()
-        for alert, receiver, phase in due_messages(self._view, self._context.wall_time_s()):
+        for alert, receiver, phase in due_notifications(self._view, self._context.wall_time_s()):
             due.setdefault(receiver.name, []).append((alert, receiver, phase))
         for name in due.keys() - waiting:
             self._busy.add(name)
@@ -166,7 +172,7 @@ class AlertTask:
             if (known := self._view.alerts.get(own)) is not None:
                 alert = known.record
                 for one in results:
-                    alert = with_result(alert, one.receiver, one.phase, one.at_s, one.problem)
+                    alert = with_delivery_result(alert, one.receiver, one.phase, one.at_s, one.problem)
                 if (revision := await self._record(alert, known)) is None:
                     continue  # the alert has just changed; its results are recorded next time
                 self._recorded_revision = revision
@@ -178,7 +184,7 @@ class AlertTask:
         if coordinator is None:
             return None
         guards: list[Guard] = [Unchanged(keys.COORDINATOR, coordinator.revision), guard(keys.ALERT + alert.id, known)]
-        surplus = surplus_alerts(self._view) if known is None else []
+        surplus = alerts_to_prune(self._view) if known is None else []
         writes: list[Write] = [
             Put(keys.ALERT + alert.id, encode(alert)),
             *(Delete(keys.ALERT + own) for own in surplus),
@@ -206,7 +212,7 @@ def cluster_name(context: NodeContext) -> str:
     return (context.view.cluster.record if context.view.cluster is not None else context.saved_cluster.cluster).name
 
 
-def build_message(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
+def build_message(cluster: str, alert: Alert, phase: NotificationPhase) -> AlertMessage:
     """Build the message that notifies a receiver of an alert."""
     has_ended = phase == "ended"
     what = alert.what if has_ended else alert.whole_text

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Final
 
 from quorate.control.local_time import load_time_zone, month_and_end_at
-from quorate.core.incidents.availability import ALIVE_INTERVAL_S, changed_records, record_quorum_loss
+from quorate.core.incidents.availability import COORDINATOR_ALIVE_INTERVAL_S, availability_updates, record_quorum_loss
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
@@ -63,10 +63,10 @@ class AvailabilityTask:
             await self._read(wall_s)
             self._known_of_epoch = coordinator.record.epoch
         month_of = partial(month_and_end_at, load_time_zone(self._view.cluster_spec.time_zone))
-        made = changed_records(self._view, self.recorder, self._known, wall_s, month_of)
+        made = availability_updates(self._view, self.recorder, self._known, wall_s, month_of)
         writes = list[Write]()
         stopping = all(self._view.node_intent(node).stopping for node in self._view.authority.up())
-        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < ALIVE_INTERVAL_S:
+        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < COORDINATOR_ALIVE_INTERVAL_S:
             self._last = LastCoordinator(at_s=wall_s, stopping=stopping)
             writes.append(Put(keys.LAST_COORDINATOR, encode(self._last)))
         for group, record in made.items():

@@ -19,7 +19,7 @@ from typing import Final
 
 from quorate.adapters.backup_files import remove_old_backups, scheduled_backup_name, write_backup
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.housekeeping.backup_schedule import is_due
+from quorate.core.housekeeping.backup_schedule import is_backup_due
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupStatus
@@ -68,7 +68,7 @@ class BackupTask:
         unrecorded = self._last[1] if self._last is not None and self._last[0] == previous else None
         status = unrecorded or (previous.record if previous is not None else BackupStatus())
         now_s = self._context.wall_time_s()
-        if is_due(known.record, status, now_s):
+        if is_backup_due(known.record, status, now_s):
             status = await self._back_up(known.record, status, now_s)
             self._last = previous, status
         elif unrecorded is None:

@@ -18,9 +18,9 @@ from quorate.core.drills import (
     drain_intent,
     drill_outcome,
     drill_violations,
+    next_scheduled_drill_node,
     resume_intent,
-    scheduled_node,
-    with_result,
+    with_drill_outcome,
 )
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
@@ -97,7 +97,7 @@ class DrillTask:
         known = self._view.drills[drill.id]
         why = "somebody stopped it" if drill.stop else await self._violations(drill, wall_s)
         if why:
-            refused = with_result(self._view, drill, DrillOutcome("refused", why), (), wall_s)
+            refused = with_drill_outcome(self._view, drill, DrillOutcome("refused", why), (), wall_s)
             await self._write(known, refused)
             return
         member = self._view.authority.members.get(drill.node)
@@ -109,7 +109,7 @@ class DrillTask:
             log.info("drill", detail=f"drill {drill.id} begins: {drill.kind}")
 
     async def _end(self, drill: Drill, ending: DrillOutcome, wall_s: float) -> None:
-        ended = with_result(self._view, drill, ending, self._recorder.ended, wall_s)
+        ended = with_drill_outcome(self._view, drill, ending, self._recorder.ended, wall_s)
         intent = resume_intent(self._view.node_intent(drill.node), drill)
         if await self._write(self._view.drills[drill.id], ended, intent):
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
@@ -144,7 +144,7 @@ class DrillTask:
         )
 
     async def _schedule(self, wall_s: float) -> None:
-        node = scheduled_node(self._view, decision_time_at(self._view, wall_s, {}).hour, wall_s)
+        node = next_scheduled_drill_node(self._view, decision_time_at(self._view, wall_s, {}).hour, wall_s)
         if not node:
             return
         own = create_change_id(wall_s, os.urandom(RANDOM_BYTES))

@@ -20,14 +20,14 @@ from quorate.core.fencing.targets import (
     FenceLevel,
     FenceTarget,
     agent_parameters,
-    attempt_transaction,
     fence_action,
+    fence_attempt_transaction,
     fence_levels,
     fence_targets,
+    fencing_delay_s,
     fencing_transaction,
     is_still_target,
-    is_unchanged,
-    wait_before_fencing_s,
+    matches_fence_target,
 )
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -95,7 +95,7 @@ class FencingTask:
             for target, since in self._seen_at.items()
             if target not in self._begun
             and target.node not in self._context.membership.awaited
-            and now - since >= wait_before_fencing_s(self._view, target, self._context.timings)
+            and now - since >= fencing_delay_s(self._view, target, self._context.timings)
             and not self._runs_again(target)
             and (now - since >= SELF_FENCE_GRACE_S or not self._is_self_fencing(target))
         )
@@ -164,7 +164,7 @@ class FencingTask:
         except (StoreError, CorruptData) as problem:
             log.info("fencing", detail=f"node {target.node} is not fenced, because its state is not known: {problem}")
             return False
-        return record is not None and is_unchanged(record, target)
+        return record is not None and matches_fence_target(record, target)
 
     async def _call(self, target: FenceTarget, device: FenceDevice, action: FenceAction) -> bool:
         name = node_name(self._view, target.node)
@@ -206,7 +206,7 @@ class FencingTask:
 
     async def _record_attempt(self, node: int, attempt: FenceAttempt) -> None:
         for _ in range(MAX_WRITE_ATTEMPTS):
-            guards, writes = attempt_transaction(self._view, node, attempt)
+            guards, writes = fence_attempt_transaction(self._view, node, attempt)
             if not writes:
                 return
             try:

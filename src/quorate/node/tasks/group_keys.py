@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Final, Literal
 
 from quorate.control.execution.lookup import find_node
-from quorate.core.programs.group_data import write_attribute, write_key
+from quorate.core.programs.group_data import apply_attribute_write, apply_key_write
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import MutableState, encode
@@ -105,7 +105,7 @@ class GroupKeys:
                 value = request.body if request.method == "PUT" else None
 
                 def change(data: GroupData) -> GroupData | Problem:
-                    return write_key(data, name, value, condition=request.condition, request=request_id)
+                    return apply_key_write(data, name, value, condition=request.condition, request=request_id)
 
                 return await self._write(resource, key, change, request_id, "program")
             case method:
@@ -118,7 +118,7 @@ class GroupKeys:
         value = request.body if request.method == "PUT" else None
 
         def change(data: GroupData) -> GroupData | Problem:
-            return write_key(data, name, value, request=request_id)
+            return apply_key_write(data, name, value, request=request_id)
 
         return await self._write(resource, own, change, request_id, "type")
 
@@ -151,7 +151,7 @@ class GroupKeys:
         value = request.body.decode(errors="replace") if request.method == "PUT" else None
 
         def change(data: GroupData) -> GroupData | Problem:
-            return write_attribute(
+            return apply_attribute_write(
                 data, key, value, incarnation=incarnation, incarnations=up.values(), request=request_id
             )
 

@@ -15,8 +15,14 @@ from typing import Final
 from quorate.adapters.encryption import Keyring
 from quorate.control.local_time import format_local_time
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S, STORE_OUTAGE_CODES
-from quorate.core.alerts.cluster_alerts import Phase, alert_of, with_result
-from quorate.core.alerts.local_alerts import START_HOLD_S, LocalAlerts, describe_local_state, has_coordinator, is_sender
+from quorate.core.alerts.cluster_alerts import NotificationPhase, alert_for_problem, with_delivery_result
+from quorate.core.alerts.local_alerts import (
+    BOOT_ALERT_DELAY_S,
+    LocalAlertState,
+    describe_local_state,
+    has_coordinator,
+    is_alert_sender,
+)
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
@@ -56,7 +62,7 @@ class LocalAlertTask:
         self._context, self._paths, self._sender, self._entropy = context, context.file_paths, sender, entropy
         self._causes, self._cannot_record, self._is_stopping = causes, cannot_record, is_stopping
         self._started_s = started_s
-        self._state = self._in_run = self._on_disk = LocalAlerts()
+        self._state = self._in_run = self._on_disk = LocalAlertState()
         self._run, self._disk = (DiskExecutor(str(one), DISK_TIMEOUT_S) for one in (self._paths.run, self._paths.state))
         self._snapshot_receivers: list[AlertReceiver] | None = None
         """The receivers in this node's store snapshot; None until they are needed."""
@@ -80,8 +86,8 @@ class LocalAlertTask:
         if self._is_stopping():
             return
         context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
-        may_send = now_s - self._started_s >= START_HOLD_S and (
-            context.leads() or is_sender(context.node, context.heard(), context.view.stalled_daemons)
+        may_send = now_s - self._started_s >= BOOT_ALERT_DELAY_S and (
+            context.leads() or is_alert_sender(context.node, context.heard(), context.view.stalled_daemons)
         )
         if trouble := self._trouble():
             self._state = self._state.on_problem(now_s, partial(self._alert, trouble, now_s), may_send=may_send)
@@ -93,7 +99,7 @@ class LocalAlertTask:
         if not trouble and not self._sending:  # a "began" in flight still needs its "ended"
             self._state = self._state.pruned(self._receivers())
         for receiver in self._receivers():
-            due = self._state.next_message(receiver, wall_s, may_send=may_send)
+            due = self._state.next_notification(receiver, wall_s, may_send=may_send)
             if due is not None and receiver.name not in self._sending:
                 self._sending[receiver.name] = deliveries.create_task(self._send(receiver, *due))
 
@@ -127,15 +133,15 @@ class LocalAlertTask:
             since=format_local_time(context.view, wall_s, wall_s - age_s),
             steps=cause.remedy if cause is not None else f"see the cause on {name}: quorate status",
         )
-        made = alert_of(problem, create_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)
+        made = alert_for_problem(problem, create_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)
         return replace(made, consequences=tuple(details))
 
-    async def _send(self, receiver: AlertReceiver, alert: Alert, phase: Phase) -> None:
+    async def _send(self, receiver: AlertReceiver, alert: Alert, phase: NotificationPhase) -> None:
         message = build_message(cluster_name(self._context), alert, phase)
         why = await deliver(self._sender, Keyring(lambda: self._keys), receiver, message)
         wall_s = self._context.wall_time_s()
         alerts = (
-            with_result(one, receiver.name, phase, wall_s, why) if one.id == alert.id else one
+            with_delivery_result(one, receiver.name, phase, wall_s, why) if one.id == alert.id else one
             for one in self._state.alerts
         )
         self._state = replace(self._state, alerts=tuple(alerts))
@@ -149,10 +155,12 @@ class LocalAlertTask:
         """Load the local alerts that the previous daemon saved, preferring the newer copy in /run if it exists."""
         with contextlib.suppress(*_FILE_ERRORS):
             self._state = self._on_disk = decode(
-                await self._disk.run(self._paths.local_alerts_on_disk.read_bytes), LocalAlerts
+                await self._disk.run(self._paths.local_alerts_on_disk.read_bytes), LocalAlertState
             )
         with contextlib.suppress(*_FILE_ERRORS):
-            self._state = self._in_run = decode(await self._run.run(self._paths.local_alerts.read_bytes), LocalAlerts)
+            self._state = self._in_run = decode(
+                await self._run.run(self._paths.local_alerts.read_bytes), LocalAlertState
+            )
 
     async def sync_files(self) -> None:
         """Save the local alerts to disk, and preload the receivers and secret keys. The next call retries failures."""
@@ -167,7 +175,7 @@ class LocalAlertTask:
             if (receivers := self._receivers()) != self._keys_read_for or self._state.alerts:
                 self._keys, self._keys_read_for = await self._disk.run(self._paths.secret_keys.read_bytes), receivers
         with contextlib.suppress(*_FILE_ERRORS):
-            if (state := LocalAlerts(alerts=self._state.alerts)) != self._on_disk:
+            if (state := LocalAlertState(alerts=self._state.alerts)) != self._on_disk:
                 await self._disk.run(partial(write_file, self._paths.local_alerts_on_disk, encode(state)))
                 self._on_disk = state
 

@@ -20,7 +20,7 @@ from quorate.adapters.kernel.interfaces import (
     has_strict_rp_filter,
     list_links_and_addresses,
 )
-from quorate.core.network.discovery import DiscoveryResult, discover, is_other_machine, reportable_adapters
+from quorate.core.network.discovery import DiscoveryResult, discover_networks, is_other_machine, reportable_adapters
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
@@ -118,7 +118,7 @@ class NetworkTask:
                 before = guard(key, known)
                 if not (await context.store.commit([*guards, before], [Put(key, encode(status))])).succeeded:
                     return False
-        return await self._record(discover(view)) if context.leads() else True
+        return await self._record(discover_networks(view)) if context.leads() else True
 
     def _own_guards(self) -> tuple[Guard, ...]:
         """Return the guards that this node is up or requesting admission; empty if it is neither.

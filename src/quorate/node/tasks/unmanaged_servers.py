@@ -13,7 +13,13 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.failover.leftovers import is_in_maintenance
-from quorate.core.group_run.unmanaged import Action, LeaseState, server_problems, servers_report, vm_action
+from quorate.core.group_run.unmanaged import (
+    LeaseValidity,
+    VmAction,
+    server_problems,
+    unmanaged_servers_status,
+    vm_action,
+)
 from quorate.files.processes import send_signal
 from quorate.model import keys
 from quorate.model.base import CorruptData, Value, decode, encode, replace
@@ -111,7 +117,7 @@ class UnmanagedServerTask:
             self._watches = watches
             self._must_save.set()
         is_joining, found = self._is_joining(now_s), await self._find(watches)
-        lease: LeaseState = "valid"
+        lease: LeaseValidity = "valid"
         if any(watches[resource].key.type == MACHINE_TYPE for resource in found) and not await in_thread(
             self._has_lease
         ):
@@ -150,10 +156,10 @@ class UnmanagedServerTask:
         return bool(new) or any(now_s < since_s + 2 * GRACE_S for since_s, _ in self._stopping.values())
 
     def _handle(
-        self, resource: str, watch: WatchedServer, found: FoundServer, now_s: float, lease: LeaseState
+        self, resource: str, watch: WatchedServer, found: FoundServer, now_s: float, lease: LeaseValidity
     ) -> UnmanagedServer | None:
         """Stop an unmanaged server if allowed. Return its status entry, or None if the cluster may have started it."""
-        action: Action = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
+        action: VmAction = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
         if watch.key.type == MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
             may_stop = watch.may_stop and (lease == "missing" or now_s >= self._allowed_until_s[resource])
@@ -235,7 +241,10 @@ class UnmanagedServerTask:
         while True:
             await self._must_report.wait()
             self._must_report.clear()
-            if context.is_up() and replace(servers_report(context.view, context.node), incarnation="") != self.report:
+            if (
+                context.is_up()
+                and replace(unmanaged_servers_status(context.view, context.node), incarnation="") != self.report
+            ):
                 status = replace(self.report, incarnation=context.membership.incarnation)
                 with contextlib.suppress(StoreError):  # the next search retries
                     await write_status(context, "servers", context.view.servers.get(context.node), status)
@@ -244,5 +253,5 @@ class UnmanagedServerTask:
         """Return the problems with unmanaged servers on this node that are not yet published in the store."""
         context, name = self._context, self._context.own_spec().name
         is_up = context.node in context.view.authority.up()
-        shown = server_problems(servers_report(context.view, context.node), name) if is_up else []
+        shown = server_problems(unmanaged_servers_status(context.view, context.node), name) if is_up else []
         return [one for one in server_problems(self.report, name) if one not in shown]

@@ -81,7 +81,7 @@ async def measure_machines(
     found = replace(
         found,
         machines={name: machine.facts for name, machine in machines.items() if name not in silent},
-        silent=silent,
+        unreachable=silent,
         storage=keys,
         clocks_s={name: machine.ahead_s for name, machine in machines.items() if name not in silent},
     )

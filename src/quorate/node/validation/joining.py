@@ -96,7 +96,10 @@ class RunningCluster(LocalValue, dict=True):
         return replace(
             measured,
             machines={**{name: one.facts for name, one in known.items() if one.facts is not None}, **measured.machines},
-            silent={**{name: "no response" for name, one in known.items() if one.facts is None}, **measured.silent},
+            unreachable={
+                **{name: "no response" for name, one in known.items() if one.facts is None},
+                **measured.unreachable,
+            },
             clocks_s={**{name: one.clock_ahead_s for name, one in known.items() if one.facts}, **measured.clocks_s},
             names={**names, **measured.names},
             cluster=self.status.name,

@@ -17,7 +17,12 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.api.forwarding import Forwarder
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.quorum.member_rollback import StartDecision, decide_start, detect_local_rollback, reason_to_stop
+from quorate.core.quorum.member_rollback import (
+    StartDecision,
+    decide_member_start,
+    detect_local_rollback,
+    rollback_requiring_stop,
+)
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.member_log import MemberLog
@@ -50,7 +55,7 @@ class WitnessMemberAge:
         if older is not None:
             return older
         heard = await self._query_all(own, nodes, in_use=False)
-        return decide_start(own, heard, {}, [node.node for node in nodes], waited_s)
+        return decide_member_start(own, heard, {}, [node.node for node in nodes], waited_s)
 
     async def report_regularly(
         self, endpoint: str, nodes: Callable[[], tuple[WitnessedNode, ...]], stop: Callable[[], None]
@@ -79,7 +84,7 @@ class WitnessMemberAge:
         """
         await self._seen.newest(log, note=True)
         heard = await self._query_all(log, nodes, in_use=True)
-        return reason_to_stop(log, heard, len(nodes) + 1, led=has_leader) is None
+        return rollback_requiring_stop(log, heard, len(nodes) + 1, led=has_leader) is None
 
     async def _query_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
         """Send the WAL position to all nodes, and return the positions that they recorded, as simulated heartbeats."""

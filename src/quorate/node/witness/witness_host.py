@@ -38,7 +38,7 @@ from quorate.client.known_servers import PinnedKeysSSLContext
 from quorate.control.nodes.join_witness import node_info_for_witness
 from quorate.core.authority.timings import PROFILES
 from quorate.core.membership.etcd_versions import version_change_problems
-from quorate.core.quorum.member_rollback import OlderLog
+from quorate.core.quorum.member_rollback import LogRollback
 from quorate.core.quorum.witness_host import (
     CreateMember,
     ListedMember,
@@ -46,8 +46,8 @@ from quorate.core.quorum.witness_host import (
     NoMember,
     RunMember,
     WitnessHostDecision,
-    forgotten_members,
-    witness_decision,
+    decide_witness_action,
+    members_lost_in_rollback,
 )
 from quorate.files import key_names
 from quorate.model import keys
@@ -154,7 +154,7 @@ class WitnessedCluster:
 
     async def _decide(self, peers: PeerClient) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
         listed = await self._listed(peers)
-        return listed, witness_decision(
+        return listed, decide_witness_action(
             self._own_members(listed), self._directory.stored_member(), self._directory.created_members()
         )
 
@@ -221,7 +221,7 @@ class WitnessedCluster:
                 match await self._age.may_start(own, self._record.nodes, waited_s):
                     case "start":
                         return True
-                    case OlderLog():
+                    case LogRollback():
                         self._log_once(
                             f"etcd member {member:x} does not run: its disk is older than it was, because a copy "
                             "or a snapshot was restored; this witness host needs a new member"
@@ -253,7 +253,9 @@ class WitnessedCluster:
             await stop_owned(process, STOP_TIMEOUT_S)
         self._log_once(f"etcd member {member:x} has exited with status {status}: see {self._directory.log}")
         # A removed member exits immediately. If the disk predates its successor, only the nodes can add a new member.
-        forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._directory.created_members())
+        forgotten = members_lost_in_rollback(
+            self._own_members(await self._listed(peers)), self._directory.created_members()
+        )
         async with self._status_server("lacks data" if forgotten else "waiting", forgotten):
             await asyncio.sleep(CHECK_INTERVAL_S)
 

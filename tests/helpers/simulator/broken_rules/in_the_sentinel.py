@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
-from quorate.core.authority.lease import Effect, Lease, LeaseExtended, Phase, Resume
+from quorate.core.authority.lease import Lease, LeaseEffect, LeasePhase, PublishLeaseExpiry, ThawGroups
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, Renewal
-from quorate.core.network.sessions import Envelope, PeerSessions, Receipt, SenderIdentity
+from quorate.core.network.sessions import Envelope, HeartbeatVerdict, PeerSessions, SenderIdentity
 from quorate.node.sentinel.loop import LoopState, SentinelLoop
 from quorate.runtime.overriding import override
 
@@ -16,11 +16,11 @@ class LeaseFromReceipt(Lease):
     """Broken rule: a renewal of the lease counts from the moment when its answer arrives."""
 
     @override
-    def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:
+    def renew(self, renewal: Renewal, now: float) -> tuple[LeaseEffect, ...]:
         return super().renew(replace(renewal, since=now), now)
 
     @override
-    def handle_acknowledgement(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
+    def handle_acknowledgement(self, ack: Acknowledgement, now: float) -> tuple[LeaseEffect, ...]:
         return super().handle_acknowledgement(replace(ack, sent_at=now), now)
 
 
@@ -44,7 +44,7 @@ class ConfirmsTooEarly(Lease):
     """Broken rule: the sentinel confirms that all resources have ended as soon as it begins to end them."""
 
     @override
-    def _revoke(self, reason: str, now: float) -> tuple[Effect, ...]:
+    def _revoke(self, reason: str, now: float) -> tuple[LeaseEffect, ...]:
         self.ended = self.order.incarnation
         return super()._revoke(reason, now)
 
@@ -84,13 +84,13 @@ class ComparesClocks(PeerSessions):
         network: str,
         now: float,
         suspicion_s: float,
-    ) -> Receipt:
+    ) -> HeartbeatVerdict:
         first = self._differences.setdefault(envelope.session, now - sent_at)
         receipt = super().check_heartbeat(envelope, node, sender_identity, sent_at, network, now, suspicion_s)
         return (
             receipt
             if abs(now - sent_at - first) <= suspicion_s
-            else Receipt(proves_peer_alive=False, needs_reply=False)
+            else HeartbeatVerdict(proves_peer_alive=False, needs_reply=False)
         )
 
 
@@ -111,9 +111,9 @@ class FirstContactReplaces(PeerSessions):
         network: str,
         now: float,
         suspicion_s: float,
-    ) -> Receipt:
+    ) -> HeartbeatVerdict:
         if envelope.session in self._replaced:
-            return Receipt(proves_peer_alive=False, needs_reply=False)
+            return HeartbeatVerdict(proves_peer_alive=False, needs_reply=False)
         current = self.current(node)
         first = envelope.to_session == 0 and envelope.session != current
         if first:
@@ -142,7 +142,9 @@ class LeaseFromNextProgram(SentinelLoop):
     def resume(self, state: LoopState, now: float) -> None:
         super().resume(state, now)
         self.lease.lease_until = now + self.timings.lease_s
-        self._outputs.append(LeaseExtended(self.lease.order.incarnation, self.lease.lease_until, self.lease.ending_s))
+        self._outputs.append(
+            PublishLeaseExpiry(self.lease.order.incarnation, self.lease.lease_until, self.lease.ending_s)
+        )
 
 
 class ConfirmsWhileSuspended(SentinelLoop):
@@ -151,19 +153,19 @@ class ConfirmsWhileSuspended(SentinelLoop):
     @override
     def _heartbeat(self, serial: int, now: float) -> Heartbeat:
         made = super()._heartbeat(serial, now)
-        return made._replace(ended=made.sender.incarnation) if self.lease.phase is Phase.SUSPENDED else made
+        return made._replace(ended=made.sender.incarnation) if self.lease.phase is LeasePhase.SUSPENDED else made
 
 
 class ResumesWithoutRenewal(Lease):
     """Broken rule: a suspended node resumes as soon as it hears another node."""
 
     @override
-    def learn_epoch(self, heartbeat: Heartbeat) -> None:
-        super().learn_epoch(heartbeat)
+    def adopt_epoch(self, heartbeat: Heartbeat) -> None:
+        super().adopt_epoch(heartbeat)
         self._hears = self.suspension is not None
 
     @override
-    def tick(self, now: float) -> tuple[Effect, ...]:
+    def tick(self, now: float) -> tuple[LeaseEffect, ...]:
         hears, self._hears = self._hears and self.suspension is not None, False
         return (*(self._extend(now + self.times.lease_s, now) if hears else ()), *super().tick(now))
 
@@ -174,5 +176,7 @@ class ThawsAtAnyTime(Lease):
     """Broken rule: nothing kills a sentinel that thaws the groups after the end of the lease."""
 
     @override
-    def _extend(self, until: float, now: float) -> tuple[Effect, ...]:
-        return tuple(Resume(math.inf) if isinstance(one, Resume) else one for one in super()._extend(until, now))
+    def _extend(self, until: float, now: float) -> tuple[LeaseEffect, ...]:
+        return tuple(
+            ThawGroups(math.inf) if isinstance(one, ThawGroups) else one for one in super()._extend(until, now)
+        )

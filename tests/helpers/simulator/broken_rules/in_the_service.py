@@ -6,16 +6,16 @@ import dataclasses
 from collections.abc import Iterable, Iterator
 
 from quorate.core.authority import purposes
-from quorate.core.authority.admission import Admissions
+from quorate.core.authority.admission import AdmissionController
 from quorate.core.authority.authority_view import AuthorityView, Versioned
-from quorate.core.authority.cluster_formation import Formation
-from quorate.core.authority.connectivity import Remedy, Resign
-from quorate.core.authority.coordinator_handover import Handover
-from quorate.core.authority.failure_detection import Suspicion, Suspicions
-from quorate.core.authority.lease_change import LeaseChange
-from quorate.core.authority.membership import Membership, MembershipStep
+from quorate.core.authority.cluster_formation import ClusterFormation
+from quorate.core.authority.connectivity import PartitionRemedy, ResignRemedy
+from quorate.core.authority.coordinator_handover import CoordinatorHandover
+from quorate.core.authority.failure_detection import FailureDetector, Suspicion
+from quorate.core.authority.lease_change import LeaseTimeAdjuster
+from quorate.core.authority.membership import Membership, MembershipStepResult
 from quorate.core.authority.messages import Peer, Renewal, Report
-from quorate.core.authority.step_context import CommitRequest, Outcome, Request, Responded, StepContext
+from quorate.core.authority.step_context import CommitRequest, Outcome, Request, ResponseOutcome, StepContext
 from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
@@ -38,7 +38,7 @@ class RenewsWhileSuspected(Membership):
     @override
     def step(
         self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
-    ) -> MembershipStep:
+    ) -> MembershipStepResult:
         known = view.members.get(self.node)
         if known is not None:
             view.members[self.node] = Versioned(_unsuspected(known.record), known.revision)
@@ -46,7 +46,7 @@ class RenewsWhileSuspected(Membership):
 
     @override
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        if isinstance(outcome, Responded) and isinstance(outcome.result, StoreSnapshot):
+        if isinstance(outcome, ResponseOutcome) and isinstance(outcome.result, StoreSnapshot):
             items = tuple(
                 replace(item, value=encode(_unsuspected(decode(item.value, MemberRecord))))
                 if item.key == keys.member(self.node)
@@ -68,7 +68,7 @@ class AdoptsOldAnswers(Membership):
     @override
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
         renewal = super().handle_outcome(request, outcome, now, view)
-        if isinstance(outcome, Responded):
+        if isinstance(outcome, ResponseOutcome):
             result = outcome.result
             for item in result.items if isinstance(result, StoreSnapshot) else result.current:
                 if item.key.startswith(keys.MEMBER):
@@ -101,8 +101,10 @@ class ForgetsUnknownOutcomes(Membership):
 
     @override
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        if not isinstance(outcome, Responded) and isinstance(request.purpose, purposes.DeclareDown | purposes.Admit):
-            outcome = Responded(now, CommitResult(view.position, succeeded=False))
+        if not isinstance(outcome, ResponseOutcome) and isinstance(
+            request.purpose, purposes.DeclareDown | purposes.AdmitNode
+        ):
+            outcome = ResponseOutcome(now, CommitResult(view.position, succeeded=False))
         return super().handle_outcome(request, outcome, now, view)
 
 
@@ -112,12 +114,12 @@ class IgnoresExpulsionLimit(Membership):
     @override
     def step(
         self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
-    ) -> MembershipStep:
+    ) -> MembershipStepResult:
         view.expulsions_left = None
         return super().step(now, view, report, busy)
 
 
-class RecordsSuspicionTooEarly(Suspicions):
+class RecordsSuspicionTooEarly(FailureDetector):
     """Broken rule: a suspicion is recorded before the sentinel has confirmed that it stopped acknowledging the node."""
 
     @override
@@ -127,7 +129,7 @@ class RecordsSuspicionTooEarly(Suspicions):
         super().advance(context, silent, takeover=takeover)
 
 
-class AcknowledgesTooEarly(Suspicions):
+class AcknowledgesTooEarly(FailureDetector):
     """Broken rule: a node that is heard again is acknowledged, although the request to declare it down was sent."""
 
     @override
@@ -138,7 +140,7 @@ class AcknowledgesTooEarly(Suspicions):
         super().drop_obsolete(context, silent)
 
 
-class AdmitsUncounted(Admissions):
+class AdmitsUncounted(AdmissionController):
     """Broken rule: the coordinator needs no acknowledgement of a node that it is admitting."""
 
     @override
@@ -146,7 +148,7 @@ class AdmitsUncounted(Admissions):
         return ()
 
 
-class FormsRegardless(Formation):
+class FormsRegardless(ClusterFormation):
     """Broken rule: a starting node forms the cluster without waiting, whatever other nodes are recorded as up."""
 
     @staticmethod
@@ -159,13 +161,13 @@ class FormsRegardless(Formation):
         self._commit(context, old, "lease_over", boot_id, "regardless")
 
 
-class ResignsToSilentNode(Handover):
+class ResignsToSilentNode(CoordinatorHandover):
     """Broken rule: a coordinator that does not hear a node believes that this node is better connected, and resigns."""
 
     @override
-    def _remedy(self, context: StepContext, up: frozenset[int]) -> Remedy | None:
+    def _remedy(self, context: StepContext, up: frozenset[int]) -> PartitionRemedy | None:
         not_heard = up - {context.node} - {heard.peer.node for heard in context.report.heard if not heard.silent}
-        return Resign(min(not_heard)) if not_heard else super()._remedy(context, up)
+        return ResignRemedy(min(not_heard)) if not_heard else super()._remedy(context, up)
 
     @override
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
@@ -181,7 +183,7 @@ class WritesUnguarded(DaemonDecisions):
 
     @override
     def _send(self, request: Request) -> None:
-        unguarded = (purposes.Assign, purposes.Suspect, purposes.DeclareDown, purposes.Admit)
+        unguarded = (purposes.AssignGroups, purposes.SuspectNode, purposes.DeclareDown, purposes.AdmitNode)
         if isinstance(request, CommitRequest) and isinstance(request.purpose, unguarded):
             request = replace(request, guards=())
         super()._send(request)
@@ -253,11 +255,11 @@ class WaitsForNobody(SuspicionDelay):
     """Broken rule: a node that has a majority again suspects the nodes whose links have not returned yet."""
 
     @override
-    def _follow_own_lapse(self, context: StepContext) -> None:
+    def _track_lease_expiry(self, context: StepContext) -> None:
         pass
 
 
-class LengthensFirst(LeaseChange):
+class LengthensFirst(LeaseTimeAdjuster):
     """Broken rule: a node uses a longer lease at once, and records it only as it would record a shorter one."""
 
     @override
@@ -265,7 +267,7 @@ class LengthensFirst(LeaseChange):
         self.in_use = times
 
 
-class ShortensAtOnce(LeaseChange):
+class ShortensAtOnce(LeaseTimeAdjuster):
     """Broken rule: a node records a shorter lease before its last long lease has expired."""
 
     @override
@@ -273,7 +275,7 @@ class ShortensAtOnce(LeaseChange):
         super()._shorten(context, context.now)
 
 
-class WaitsForOwnLease(Suspicions):
+class WaitsForOwnLease(FailureDetector):
     """Broken rule: a node waits for as long as its own lease is, whatever the record of the silent node says."""
 
     @override

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from enum import Enum
 
-from quorate.core.authority.admission import Admissions
-from quorate.core.authority.cluster_formation import Formation
-from quorate.core.authority.coordinator_handover import Handover
-from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.admission import AdmissionController
+from quorate.core.authority.cluster_formation import ClusterFormation
+from quorate.core.authority.coordinator_handover import CoordinatorHandover
+from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.lease import Lease
-from quorate.core.authority.lease_change import LeaseChange
+from quorate.core.authority.lease_change import LeaseTimeAdjuster
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.network.sessions import PeerSessions
@@ -32,12 +32,12 @@ class Parts(LocalValue):
     sessions: type[PeerSessions] = PeerSessions
     service: type[DaemonDecisions] = DaemonDecisions
     membership: type[Membership] = Membership
-    suspicions: type[Suspicions] = Suspicions
-    admissions: type[Admissions] = Admissions
-    formation: type[Formation] = Formation
-    handover: type[Handover] = Handover
+    suspicions: type[FailureDetector] = FailureDetector
+    admissions: type[AdmissionController] = AdmissionController
+    formation: type[ClusterFormation] = ClusterFormation
+    handover: type[CoordinatorHandover] = CoordinatorHandover
     patience: type[SuspicionDelay] = SuspicionDelay
-    lease_change: type[LeaseChange] = LeaseChange
+    lease_change: type[LeaseTimeAdjuster] = LeaseTimeAdjuster
     disk: type[MemberDisk] = MemberDisk
 
 

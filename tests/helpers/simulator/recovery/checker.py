@@ -16,7 +16,7 @@ from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.status import cluster_status
-from quorate.core.alerts.cluster_alerts import START_HOLD_S, AlertTracker
+from quorate.core.alerts.cluster_alerts import GROUP_START_ALERT_DELAY_S, AlertTracker
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.core.view.cluster_view import ClusterView
@@ -66,8 +66,8 @@ class RecoveryChecker:
             needs_person = bool(down) and all(self._needs_person(view, group) for group in down)
             if needs_person and self._follow_alert():
                 since_s, active_since_s, calm_steps = timeline.wall_s, site.now, 0
-            bound_s = self._bound_s(view, down) + START_HOLD_S * needs_person
-            is_stuck = site.now - active_since_s > self._membership_s() + START_HOLD_S
+            bound_s = self._bound_s(view, down) + GROUP_START_ALERT_DELAY_S * needs_person
+            is_stuck = site.now - active_since_s > self._membership_s() + GROUP_START_ALERT_DELAY_S
             if down and (is_stuck or timeline.wall_s - since_s > bound_s):
                 raise Violation(self._describe(view, down, timeline.wall_s - since_s))
             if calm_steps >= 2 and not self._watchdog_runs(view):

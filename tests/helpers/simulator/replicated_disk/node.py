@@ -9,12 +9,12 @@ from typing import Any, cast
 
 from quorate.core.replication import replica
 from quorate.core.replication.durability import (
-    ActiveSetting,
+    ActiveSyncSetting,
+    ApplySyncSetting,
     DurabilityPolicy,
-    UseSetting,
-    WriteRecord,
+    WriteReplicationRecord,
     next_durability_step,
-    record_for_start,
+    record_before_promotion,
 )
 from quorate.files.drbd import Status
 from quorate.model.base import replace
@@ -123,7 +123,7 @@ class Node:
         self.close()
         self.incarnation += 1
         self.disk = disk_on(self.number, self.device, _Values(self), self._broken, file_system="ext4")
-        self.in_force: ActiveSetting | None = None
+        self.in_force: ActiveSyncSetting | None = None
         self.takes_writes = self._is_not_followed = False
         self._step: object = None
         self.work = self._run()
@@ -207,7 +207,7 @@ class Node:
             await self._write(seen, record, first)
         elif replica.may_promote(self.number, record, status):
             is_alone = self._is_not_followed or (status.is_exact and self.disk.must_start_alone())
-            if (needed := record_for_start(record, POLICY, () if is_alone else REPLICAS)) != record:
+            if (needed := record_before_promotion(record, POLICY, () if is_alone else REPLICAS)) != record:
                 await self._write(seen, record, needed)
             else:
                 await self._promote(seen, record, status)
@@ -224,9 +224,9 @@ class Node:
             raise
         if self._broken is Broken.SAME_POSITION:
             self.device.note = note
-        self.in_force, self.takes_writes = ActiveSetting(setting=setting, since=()), True
+        self.in_force, self.takes_writes = ActiveSyncSetting(setting=setting, since=()), True
 
-    async def _lead(self, seen: Assignment, record: ReplicationRecord, in_force: ActiveSetting) -> None:
+    async def _lead(self, seen: Assignment, record: ReplicationRecord, in_force: ActiveSyncSetting) -> None:
         self.takes_writes = seen.phase == "run"
         if not self.takes_writes and self.device.write is None:
             try:
@@ -238,29 +238,29 @@ class Node:
         complete = {n for n, status in self.database.statuses.items() if status.complete and n not in record.incomplete}
         followers = {n: found[REPLICAS[n].node] for n in complete if REPLICAS[n].node in found}
         match next_durability_step(record, self.number, in_force, followers, None, POLICY, ()):
-            case WriteRecord(record=changed):
+            case WriteReplicationRecord(record=changed):
                 await self._write(seen, record, changed)
-            case UseSetting(setting=setting):
+            case ApplySyncSetting(setting=setting):
                 since = await self.disk.acknowledge_by(_names(setting), setting.copies)
-                self.in_force = ActiveSetting(setting=setting, since=since.order)
+                self.in_force = ActiveSyncSetting(setting=setting, since=since.order)
             case None:
                 pass
 
     async def _stand_by(self, seen: Assignment, record: ReplicationRecord, status: ReplicaStatus) -> None:
-        match step := replica.replica_step(self.number, seen, record, status, fits=status.fits):
-            case replica.Seal():
+        match step := replica.next_replica_step(self.number, seen, record, status, fits=status.fits):
+            case replica.SealReplica():
                 await self.disk.seal()
                 self._sealed, self._step = seen.number, None
-            case replica.Follow(primary=primary) if step != self._step:
+            case replica.FollowPrimary(primary=primary) if step != self._step:
                 self._sealed = seen.number
                 await self.disk.stand_by(REPLICAS[primary])
                 self._step = step
-            case replica.MarkComplete(record=changed):
+            case replica.MarkInSync(record=changed):
                 await self._write(seen, record, changed)
-            case replica.MarkIncomplete(record=changed):
+            case replica.MarkOutOfSync(record=changed):
                 await self._write(seen, record, changed)
                 await self._rebuild(seen)
-            case replica.Rebuild():
+            case replica.RebuildReplica():
                 await self._rebuild(seen)
             case _:
                 pass

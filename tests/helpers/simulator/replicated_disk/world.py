@@ -11,8 +11,8 @@ import random
 from collections.abc import Callable
 
 from quorate.core.replication.choice import (
-    max_advanced,
     missing_reports,
+    most_advanced_node,
     reported_positions,
     with_new_primary,
     without_discarded,
@@ -139,7 +139,7 @@ class World:
                 if len(positions) < 2 and self._chance.random() < 0.8:
                     return
                 positions = without_discarded(record, positions)
-                chosen = max_advanced(positions, [now.to])
+                chosen = most_advanced_node(positions, [now.to])
                 self.choices += 1
                 self.equal_starts += len(set(positions.values())) < len(positions)
                 database.record = with_new_primary(record, chosen, positions, POLICY)

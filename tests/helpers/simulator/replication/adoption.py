@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from enum import Enum
 
-from quorate.core.replication.adoption import Adopt, adoption_number, adoption_step, data_identity, with_adoption
+from quorate.core.replication.adoption import AdoptData, adoption_number, adoption_step, data_identity, with_adoption
 from quorate.model.base import replace
 from quorate.model.resources.replication import Adoption, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment
@@ -116,7 +116,7 @@ class AdoptingDatabase(ReplicatedDatabase):
         known = replace(record, generation=0) if self.fault is BrokenAdoption.GENERATION_OF_THE_DATA else record
         used = 0 if self.fault is BrokenAdoption.GENERATION_OF_THE_CLUSTER else in_archive
         match adoption_step(known, view.assignment.number, status, view.statuses.get(f"{STATUS}{node.number}"), used):
-            case Adopt(adoption=adoption):
+            case AdoptData(adoption=adoption):
                 if adoption < adoption_number(disk.data):
                     raise Broke(f"node {node.number} has gone back to the data of an older decision")
                 node.primary, node.follows, node.fits = None, None, True

@@ -19,21 +19,21 @@ from itertools import combinations, count
 from typing import Any
 
 from quorate.core.replication.durability import (
-    ActiveSetting,
+    ActiveSyncSetting,
+    ApplySyncSetting,
     DurabilityPolicy,
-    PendingSetting,
-    UseSetting,
-    WriteRecord,
+    PendingSyncSetting,
+    WriteReplicationRecord,
     next_durability_step,
 )
 from quorate.core.replication.replica import (
-    Follow,
-    MarkComplete,
-    MarkIncomplete,
-    Rebuild,
-    Seal,
+    FollowPrimary,
+    MarkInSync,
+    MarkOutOfSync,
+    RebuildReplica,
+    SealReplica,
     may_promote,
-    replica_step,
+    next_replica_step,
 )
 from quorate.model.base import replace
 from quorate.model.resources.replication import (
@@ -309,19 +309,19 @@ class ReplicatedDatabase:
         if node.primary is not None and now.number <= node.primary.number:
             return
         node.primary = None  # a former primary ends all its processes before it does anything else
-        match replica_step(node.number, now, view.replication, self._status(node), fits=node.fits):
-            case Seal(number=number):
+        match next_replica_step(node.number, now, view.replication, self._status(node), fits=node.fits):
+            case SealReplica(number=number):
                 disk.number = number
                 if self.broken is not Broken.NO_SEALS:
                     node.follows = None
-            case Follow(primary=primary, number=number):
+            case FollowPrimary(primary=primary, number=number):
                 disk.number, node.follows = number, (primary, number)
-            case MarkComplete(record=record):
+            case MarkInSync(record=record):
                 self._commit(view, ("replication",), node, replication=record)
-            case MarkIncomplete(record=record):
+            case MarkOutOfSync(record=record):
                 if self._commit(view, ("replication",), node, replication=record):
                     disk.complete = False
-            case Rebuild(primary=primary, number=number):
+            case RebuildReplica(primary=primary, number=number):
                 disk.number, disk.log, disk.data = number, (), view.replication.data
                 node.follows, node.fits = (primary, number), True
             case None if self.broken is Broken.REBUILD_AT_ONCE and not node.fits:
@@ -345,20 +345,20 @@ class ReplicatedDatabase:
             if (self.nodes[other].follows == (node.number, now.number) or self._waits_for(primary, other))
             and other not in record.incomplete
         }
-        ordered = PendingSetting(setting=primary.ordered) if primary.ordered is not None else None
+        ordered = PendingSyncSetting(setting=primary.ordered) if primary.ordered is not None else None
         ordered = None if self.broken is Broken.FORGOTTEN_ORDER else ordered
         needing_copy = {other for other, status in view.statuses_by_node().items() if status.needs_rebuild(record.data)}
         leaving = self.nodes.keys() - followers if self.broken is Broken.ABSENT_MEMBER_RELEASED else needing_copy
         leaving = set() if self.broken is Broken.MEMBER_NEVER_RELEASED else leaving
         policy = self.policies.of(node.number)
         match next_durability_step(record, node.number, primary.in_force, followers, ordered, policy, leaving):
-            case WriteRecord(record=changed):
+            case WriteReplicationRecord(record=changed):
                 self.policies.check_release(record, changed, is_needed=bool(needing_copy))
                 if self.broken is Broken.RECORD_LATER:
                     self._use(primary, changed.durability[-1].setting)
                 guards = () if self.broken is Broken.NO_GUARD else ("assignment", "replication")
                 self._commit(view, guards, node, replication=changed)
-            case UseSetting(setting=setting):
+            case ApplySyncSetting(setting=setting):
                 primary.ordered = setting
                 if self.broken is Broken.REMOVE_AT_ONCE:
                     only = replace(record, durability=record.durability[-1:])
@@ -371,7 +371,7 @@ class ReplicatedDatabase:
         return other in primary.in_force.setting.members and self.chance.random() < 0.9
 
     def _use(self, primary: Primary, setting: CommitQuorum) -> None:
-        primary.in_force = ActiveSetting(setting=setting, since=position_of(self.nodes[primary.node].disk.log))
+        primary.in_force = ActiveSyncSetting(setting=setting, since=position_of(self.nodes[primary.node].disk.log))
         primary.ordered = None
 
     def _create(self, node: Node) -> None:
@@ -402,7 +402,7 @@ class ReplicatedDatabase:
         disk.number, node.follows = number, None
         if not disk.log or disk.log[-1].generation != record.generation:
             disk.log = (*disk.log, Change(record.generation, next(self._ids)))
-        in_force = ActiveSetting(setting=record.durability[-1].setting, since=position_of(disk.log))
+        in_force = ActiveSyncSetting(setting=record.durability[-1].setting, since=position_of(disk.log))
         node.primary = Primary(node.number, number, record.generation, in_force)
         lost = self.acknowledged - {change.id for change in disk.log}
         if lost and (self.current is None or number >= self.current.number):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from quorate.core.replication.durability import ActiveSetting
+from quorate.core.replication.durability import ActiveSyncSetting
 from quorate.model.resources.replication import CommitQuorum, Position
 from simulator.replication.cluster_records import Records
 
@@ -34,7 +34,7 @@ class Primary:
     node: int
     number: int
     generation: int
-    in_force: ActiveSetting
+    in_force: ActiveSyncSetting
     has: dict[int, int] = field(default_factory=dict)
     """How many changes each replica has, as far as the primary knows."""
     acknowledged: int = 0

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from enum import Enum
 
 from quorate.core.replication.choice import (
-    max_advanced,
     missing_reports,
+    most_advanced_node,
     reported_positions,
     with_new_primary,
     without_discarded,
@@ -108,7 +108,7 @@ class ChoiceRules:
             return 0
         if self.broken is Broken.NO_GENERATION:
             positions = {node: position[1:] for node, position in positions.items()}
-        return max_advanced(positions, preferred)
+        return most_advanced_node(positions, preferred)
 
     def chosen_after_loss(
         self, record: ReplicationRecord, positions: Mapping[int, Position], preferred: Sequence[int]
@@ -117,7 +117,7 @@ class ChoiceRules:
         if self.broken is Broken.ANY_ANSWER_AFTER_LOSS:
             positions = dict.fromkeys(positions, ())
         positions = self.may_lead(record, positions)
-        return max_advanced(positions, preferred) if positions else 0
+        return most_advanced_node(positions, preferred) if positions else 0
 
     def record_of(
         self, record: ReplicationRecord, primary: int, positions: Mapping[int, Position], *, after_loss: bool

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.core.authority.timings import DEFAULT, FAST, WIDE
+from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS, WIDE_TIMINGS
 from quorate.model.base import LocalValue, replace
 from simulator.broken_rules.rules import BrokenRule
 from simulator.options import Chaos, Fault, Options
@@ -61,7 +61,7 @@ SCENARIOS: tuple[Scenario, ...] = (
     ),
     Scenario(
         "the coordinator is paused repeatedly, each time for a little less than S",
-        replace(BASE, seed=25, nothing_ends=True, timings=FAST, delay_s=0.02, channel_delay_s=0.02),
+        replace(BASE, seed=25, nothing_ends=True, timings=FAST_TIMINGS, delay_s=0.02, channel_delay_s=0.02),
         scripts.short_freezes,
     ),
     Scenario(
@@ -71,7 +71,7 @@ SCENARIOS: tuple[Scenario, ...] = (
     ),
     Scenario(
         "the first election of the remaining nodes has no winner",
-        replace(BASE, seed=16, timings=FAST, nothing_ends=True),
+        replace(BASE, seed=16, timings=FAST_TIMINGS, nothing_ends=True),
         scripts.split_vote,
     ),
     Scenario(
@@ -82,7 +82,7 @@ SCENARIOS: tuple[Scenario, ...] = (
     ),
     Scenario(
         "the connection of service and sentinel breaks while a node is silent, and the node is heard again",
-        replace(BASE, seed=18, channel_delay_s=0.01, timings=FAST),
+        replace(BASE, seed=18, channel_delay_s=0.01, timings=FAST_TIMINGS),
         store_scripts.suspected_unconfirmed,
         catches=(BrokenRule.SUSPECT_WHILE_ACKNOWLEDGED,),
     ),
@@ -118,7 +118,7 @@ SCENARIOS: tuple[Scenario, ...] = (
     ),
     Scenario(
         "an operator confirms that a silent node is off",
-        replace(BASE, seed=26, timings=WIDE),
+        replace(BASE, seed=26, timings=WIDE_TIMINGS),
         scripts.confirmed_off,
         catches=(BrokenRule.CONFIRM_LIVING,),
     ),
@@ -207,6 +207,6 @@ SCENARIOS: tuple[Scenario, ...] = (
     ),
     Scenario(
         "all nodes lose power at the same time, and start again",
-        replace(BASE, seed=19, timings=DEFAULT, faults=(Fault(8.0, "power_off_all", (), 2.0),)),
+        replace(BASE, seed=19, timings=DEFAULT_TIMINGS, faults=(Fault(8.0, "power_off_all", (), 2.0),)),
     ),
 )

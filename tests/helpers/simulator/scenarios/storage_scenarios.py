@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model.base import LocalValue, replace
 from simulator.options import Options, recovery_bound_s
 from simulator.run import Result, run_scenario
@@ -213,7 +213,9 @@ def witness_split(world: World) -> None:
     world.at(8.0, begin)
 
 
-BASE = Options(seed=0, nodes=2, groups=3, end_s=40.0, quiet_after_s=22.0, drift=0.01, timings=FAST, storage="lock")
+BASE = Options(
+    seed=0, nodes=2, groups=3, end_s=40.0, quiet_after_s=22.0, drift=0.01, timings=FAST_TIMINGS, storage="lock"
+)
 
 STORAGE_SCENARIOS: tuple[StorageScenario, ...] = (
     StorageScenario("the node that controls the storage loses power", replace(BASE, seed=31), holder_dies),

@@ -9,13 +9,13 @@ import pytest
 from in_memory.task_context import REPORT
 
 from quorate.core.authority import purposes
-from quorate.core.authority.lease import Lease, LeaseExtended
+from quorate.core.authority.lease import Lease, PublishLeaseExpiry
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Unsettled
-from quorate.core.authority.step_context import CommitRequest, Responded
-from quorate.core.authority.timings import FAST
+from quorate.core.authority.step_context import CommitRequest, ResponseOutcome
+from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.group_run import BringOnline, UpdateSpec
-from quorate.core.replication.replica import Open
+from quorate.core.replication.replica import OpenReplica
 from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
@@ -41,7 +41,7 @@ from quorate.node.service.decisions.outputs import HostCommand, Output, ReplicaO
 def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisions:
     """Return the loop of a service of node 2 that has just started."""
     return DaemonDecisions(
-        Membership(2, FAST, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=wall_s, now=0.0
+        Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=wall_s, now=0.0
     )
 
 
@@ -130,7 +130,7 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
     written = decode(write.value, GroupStatus, write.key)
     assert (written.resources["r"].start_ms, written.resources["r"].stop_ms) == (50, 300)
     loop.on_watch(Position(1, 32), [WatchEvent(write.key, write.value, 32)])
-    loop.on_outcome(sent.id, Responded(1.05, CommitResult(Position(1, 32), succeeded=True)), 1.1)
+    loop.on_outcome(sent.id, ResponseOutcome(1.05, CommitResult(Position(1, 32), succeeded=True)), 1.1)
     loop.step(2.0)
     assert not statuses_in(loop.take_outputs())
 
@@ -225,7 +225,7 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
     assert not [output for output in loop.take_outputs() if isinstance(output, ReplicaOrder)]
     loop.on_report(REPORT)
     loop.step(1.1)
-    assert ReplicaOrder(spec, Open()) in loop.take_outputs()
+    assert ReplicaOrder(spec, OpenReplica()) in loop.take_outputs()
 
 
 def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database() -> None:
@@ -236,7 +236,7 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
         votes_block=True, watched=(other,), unsettled=(Unsettled("declaration", Peer(3, "3.a"), 3, "member/3", 9),),
     )  # fmt: skip
     loop = new_service()
-    sentinel = Lease(2, FAST, now=0.0)
+    sentinel = Lease(2, FAST_TIMINGS, now=0.0)
     sentinel.apply_order(previous, 0.0)
     loop.on_report(replace(REPORT, serial=7, lease_until=1.5, acting=True, order=previous))
     loop.step(1.0)
@@ -245,7 +245,7 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
         sentinel.apply_order(output, 1.0)
     assert sentinel.order == previous
     assert sentinel.handle_acknowledgement(Acknowledgement(other, Peer(2, "2.a"), 3, 0.9), 1.0) == (
-        LeaseExtended("2.a", 0.9 + FAST.lease_s, FAST.ending_s),
+        PublishLeaseExpiry("2.a", 0.9 + FAST_TIMINGS.lease_s, FAST_TIMINGS.ending_s),
     )
 
 
@@ -267,7 +267,7 @@ def own_stop_taken_back(order: Order) -> bool:
     loop.clear_stopping()
     assert loop.being_stopped == bool(order.incarnation)
     return any(
-        isinstance(o, StoreRequest) and o.request.purpose == purposes.ClearStopping() for o in loop.take_outputs()
+        isinstance(o, StoreRequest) and o.request.purpose == purposes.ClearStoppingFlag() for o in loop.take_outputs()
     )
 
 

@@ -224,7 +224,7 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSet
     measured = asyncio.run(measure_hosts(hosts, ssh))
     found = [one for one in problems_of(build_report(measured, "")) if one.code != "validation_machine_is_node"]
     errors = [one for one in found if one.severity is Severity.ERROR]
-    if measured.silent or (errors and options.check_addresses):
+    if measured.unreachable or (errors and options.check_addresses):
         raise Refused(errors)
     proposal = propose_cluster(options.name, measured, options.networks, options.client_networks)
     if problems := option_problems(options, [node.name for node in proposal.nodes]):

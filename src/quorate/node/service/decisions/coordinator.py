@@ -11,15 +11,15 @@ from collections.abc import Callable
 
 from quorate.control.local_time import decision_time_at
 from quorate.core.authority import purposes
-from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
-from quorate.core.failover.batch import decide_batch, intent_after
-from quorate.core.failover.cold_start import forming_record
+from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
+from quorate.core.failover.batch import decide_batch, intent_after_decision
+from quorate.core.failover.cold_start import build_formation_record
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.failover.maintenance import next_node_maintenance_end_s
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.decision_time import DecisionTime, FutureTimes
+from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
@@ -60,7 +60,7 @@ class Coordinator:
 
         If it was rejected, its groups are placed again once the cache has caught up.
         """
-        if isinstance(outcome, Responded):
+        if isinstance(outcome, ResponseOutcome):
             self._min_revision = outcome.result.position.revision
 
     def reset(self) -> None:
@@ -84,11 +84,15 @@ class Coordinator:
         if not touched or coordinator is None or view.position.revision < self._min_revision:
             return None, [], touched
         leads = Unchanged(keys.COORDINATOR, coordinator.revision)
-        formed = forming_record(view, self._node, wall_s)
+        formed = build_formation_record(view, self._node, wall_s)
         if formed is not None:
             known = view.formed
             before = guard(keys.FORMED, known)
-            return CommitRequest(purposes.Assign(), (leads, before), (Put(keys.FORMED, encode(formed)),)), [], touched
+            return (
+                CommitRequest(purposes.AssignGroups(), (leads, before), (Put(keys.FORMED, encode(formed)),)),
+                [],
+                touched,
+            )
         decision_time = self._uptimes.decision_time(view, wall_s)
         batch = _Transaction(view)
         due = (touched | view.groups_affected_by(touched) | self._waiting.keys()) & view.stored_groups.keys()
@@ -105,7 +109,7 @@ class Coordinator:
             return None, [], again
         guards = (leads, guard(keys.LAST_ASSIGNED, view.last_assigned), *batch.guards.values())
         writes = (*batch.writes.values(), Put(keys.LAST_ASSIGNED, b"{}"))
-        return CommitRequest(purposes.Assign(), guards, writes), decided, again
+        return CommitRequest(purposes.AssignGroups(), guards, writes), decided, again
 
     def _update_waiting(self, group: str, group_result: DecisionResult) -> None:
         if group_result.waits:
@@ -141,7 +145,7 @@ class _Transaction:
             stored = stored_id(made.group)
             self.guards[keys.SPEC_GROUP + stored] = guard(keys.SPEC_GROUP + stored, view.groups[stored])
         self._size_bytes += len(key) + len(value)
-        wanted, intent = intent_after(view, decision), view.intents.get(made.group)
+        wanted, intent = intent_after_decision(view, decision), view.intents.get(made.group)
         if wanted is not None and intent is not None:
             record_key = keys.INTENT_GROUP + made.group
             self.guards[record_key] = Unchanged(record_key, intent.revision)
@@ -182,7 +186,7 @@ class NodeUptimes:
     def __init__(self) -> None:
         self._up_since: dict[int, tuple[str, float]] = {}
         self._joining: dict[int, float] = {}
-        self._future_times = FutureTimes()
+        self._future_times = FutureTimestampTracker()
 
     def reset(self) -> None:
         """Discard the recorded times, so that every node's uptime restarts at zero."""

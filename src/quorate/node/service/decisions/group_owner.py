@@ -10,17 +10,17 @@ from collections.abc import Callable
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
-from quorate.core.eligibility.unit_control import uncontrolled_unit, units_of
-from quorate.core.failover.hanging_disk import RESET_DELAY_S, may_reset_for
+from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
+from quorate.core.eligibility.unit_control import uncontrolled_unit_reason, units_of
+from quorate.core.failover.hanging_disk import RESET_DELAY_S, may_reset_node
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
-from quorate.core.group_run import GroupRun
+from quorate.core.group_run import GroupController
 from quorate.core.group_run.durations import last_durations
-from quorate.core.group_run.probation import proven_anywhere
+from quorate.core.group_run.probation import known_good_digests
 from quorate.core.group_run.resource_maintenance import next_resource_maintenance_end_s, resources_in_maintenance
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.group_run.unmanaged import unmanaged_obstacle
-from quorate.core.group_run.withdrawal import ingress_resources, withdrawal_of
+from quorate.core.group_run.withdrawal import ingress_resources, traffic_withdrawal_of
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -72,7 +72,7 @@ class GroupOwner:
         self.stuck_groups: dict[str, str] = {}
         """The groups that do not stop and so force this node to end its incarnation, each with the name of the stuck
         resource."""
-        self.runs: dict[str, GroupRun] = {}
+        self.runs: dict[str, GroupController] = {}
         self.due: dict[str, float] = {}
         """The time when each group must be checked again, in seconds since boot."""
         self.delayed_groups: set[str] = set()
@@ -115,10 +115,10 @@ class GroupOwner:
                 run.host_lost(resources)
                 self._view.dirty.add(group)
 
-    def _run_of(self, group: str) -> GroupRun:
+    def _run_of(self, group: str) -> GroupController:
         run = self.runs.get(group)
         if run is None:
-            run = self.runs[group] = GroupRun(group)
+            run = self.runs[group] = GroupController(group)
         return run
 
     # ---------------------------------------------------------------- running
@@ -152,7 +152,7 @@ class GroupOwner:
         may_start = lease_valid and up and self._may_start(run, assignment, order, now)
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
-        may_start = may_start and uncontrolled_unit(self._view, assignment, units_of(stopped)) is None
+        may_start = may_start and uncontrolled_unit_reason(self._view, assignment, units_of(stopped)) is None
         idle = (
             spec for r, spec in members.items() if r not in run.resources or run.resources[r].state in STOPPED_STATES
         )
@@ -168,8 +168,8 @@ class GroupOwner:
             maintained=frozenset(maintained_resources),
             unknown=frozenset(missing),
             promotions=promotions,
-            proven_anywhere=proven_anywhere(self._view, group),
-            withdrawal=withdrawal_of(self._view, assignment),
+            proven_anywhere=known_good_digests(self._view, group),
+            withdrawal=traffic_withdrawal_of(self._view, assignment),
             wall_s=self._wall_s(),
         )
         if ingress_resources(self._view, group):
@@ -207,20 +207,20 @@ class GroupOwner:
         needed = [NeedHost(host) for host in sorted(set(missing.values()))]
         return [*needed, *(HostCommand(group, command) for command in commands), *self._settled_outputs(group, run)]
 
-    def _needs_reset(self, run: GroupRun, now: float, wall_s: float) -> str:
+    def _needs_reset(self, run: GroupController, now: float, wall_s: float) -> str:
         """Return the name of a resource whose hung disk requires a reboot of this node now, or ""."""
         group = run.group
         if not (hanging := run.resource_with_hanging_disk(self._view.resources_of.get(group, {}))):
             run.reset_due_at = None
             return ""
-        if run.reset_due_at is None or not may_reset_for(self._view, self.node, group, wall_s):
+        if run.reset_due_at is None or not may_reset_node(self._view, self.node, group, wall_s):
             run.reset_due_at = now + RESET_DELAY_S
         if now >= run.reset_due_at:
             return hanging
         self.due[group] = min(run.reset_due_at, self.due.get(group, run.reset_due_at))
         return ""
 
-    def _may_start(self, run: GroupRun, assignment: Assignment, order: StartOrder, now: float) -> bool:
+    def _may_start(self, run: GroupController, assignment: Assignment, order: StartOrder, now: float) -> bool:
         """Return True if the group need not wait for other groups before it starts (behaviours 03 §11 to §13).
 
         Once this has returned True, the group is not checked again until its next start.
@@ -254,7 +254,7 @@ class GroupOwner:
         begun = (self.runs[other] for other in self._begun if other in self.runs and other != CORE_GROUP)
         return sum(1 for other in begun if other.has_pending_changes())
 
-    def _resume(self, run: GroupRun, assignment: Assignment, now: float) -> None:
+    def _resume(self, run: GroupController, assignment: Assignment, now: float) -> None:
         """After a daemon restart, restore the group's state from its last status record.
 
         If that record is from another assignment or incarnation, restore only the resources' start and stop durations.
@@ -303,7 +303,7 @@ class GroupOwner:
             self._online.discard(group)
             self._pending_status.pop(group, None)
 
-    def _settled_outputs(self, group: str, run: GroupRun) -> list[Output]:
+    def _settled_outputs(self, group: str, run: GroupController) -> list[Output]:
         members, intent = self._view.resources_of.get(group, {}), self._view.intent(group)
         online = bool(members) and all(
             (run.resources[r].state == "online") == should_be_online(spec, intent)
@@ -379,7 +379,7 @@ class GroupOwner:
 
     def on_status_outcome(self, outcome: Outcome) -> None:
         """Handle the result of writing group statuses, and recheck those groups for anything still unwritten."""
-        if isinstance(outcome, Responded):
+        if isinstance(outcome, ResponseOutcome):
             self._status_revision = outcome.result.position.revision
         self._view.dirty |= self._status_sent
         self._status_sent = frozenset()

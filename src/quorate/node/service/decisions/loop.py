@@ -18,25 +18,25 @@ from quorate.core.authority.step_context import (
     Outcome,
     ReadRequest,
     Request,
-    Responded,
-    RuleNote,
-    Unknown,
+    ResponseOutcome,
+    RuleLogEntry,
+    UnknownOutcome,
 )
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
-from quorate.core.group_run import BringOnline, GroupRun
+from quorate.core.group_run import BringOnline, GroupController
 from quorate.core.group_run.start_order import StartOrder
-from quorate.core.incidents.lapses import LapseTracker
+from quorate.core.incidents.lapses import LeaseExpiryTracker
 from quorate.core.membership.admission_rules import barred_nodes
-from quorate.core.membership.expulsion_limit import left
+from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.membership.versions import functional_level
 from quorate.core.network.blocked_heartbeats import path_report_delay_s
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
-from quorate.core.timings.suspend_limits import SuspendLimitTracker, update_suspended
+from quorate.core.timings.suspend_limits import SuspendLimitTracker, update_node_liveness
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.decision_time import FutureTimes
+from quorate.core.view.decision_time import FutureTimestampTracker
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import KeyValue, Position, Put, StoreSnapshot, Unchanged, WatchEvent
@@ -80,13 +80,13 @@ class DaemonDecisions:
         self._shared_host_ready = self._keys_known = True
         self.hosts_ready = False
         """True if the shared host has reported its resources. Before this report, the state of no resource is known."""
-        self._wall_s, self._future_times = wall_s, FutureTimes()
+        self._wall_s, self._future_times = wall_s, FutureTimestampTracker()
         self._coordinator = Coordinator(node, self.view, wall_s)
         self._common_outage = SharedOutageTracker()
         self._resets = WatchdogTimers()
         self._group_owner = GroupOwner(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
-        self._own_lapses = LapseTracker(node, self.view, received_packets)
+        self._own_lapses = LeaseExpiryTracker(node, self.view, received_packets)
         self._own_limits = SuspendLimitTracker(node, self.view)
         self.sentinel_report: Report | None = None
         self.paths: tuple[PathState, ...] = ()
@@ -107,7 +107,7 @@ class DaemonDecisions:
         """The time when the next watchdog has certainly reset its machine, in seconds since boot."""
         self._repeat_step = False
         """True if the last decision changes the order to the sentinel. The next step then follows immediately."""
-        self._full_read: Responded | None = None
+        self._full_read: ResponseOutcome | None = None
 
     # ---------------------------------------------------------------- inputs
 
@@ -124,7 +124,7 @@ class DaemonDecisions:
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation predates this daemon, so *stopping* was meant for it
         self._own_lapses.handle_report(report, self._wall_s())
-        update_suspended(self.view, self.node, report)
+        update_node_liveness(self.view, self.node, report)
         self.sentinel_report = report
         if self._settled is not None and report.stable_fields() != self._settled:
             self._settled = None
@@ -141,7 +141,7 @@ class DaemonDecisions:
         items = tuple(items)
         self.view.reset(position, items)
         if sent_at is not None:
-            self._full_read = Responded(sent_at, StoreSnapshot(position, items))
+            self._full_read = ResponseOutcome(sent_at, StoreSnapshot(position, items))
 
     def on_watch(self, position: Position, changes: Iterable[WatchEvent]) -> None:
         """Apply changes from the store's watch to the cache."""
@@ -154,7 +154,7 @@ class DaemonDecisions:
             return
         purpose = request.purpose
         timeouts = self._timeouts.pop(purpose, 0)
-        if isinstance(outcome, Unknown):
+        if isinstance(outcome, UnknownOutcome):
             self._timeouts[purpose] = min(timeouts + 1, len(TIMEOUT_FACTORS) - 1)
         if isinstance(purpose, purposes.MembershipPurpose):
             renewal = self.membership.handle_outcome(request, outcome, now, self.view.authority)
@@ -164,14 +164,19 @@ class DaemonDecisions:
         match purpose:
             case purposes.ReportGroups():
                 self._group_owner.on_status_outcome(outcome)
-            case purposes.Assign():
+            case purposes.AssignGroups():
                 self._coordinator.on_outcome(outcome)
             case purposes.ReportReplica():
                 assert isinstance(request, CommitRequest)
                 self._replicas.on_outcome(purpose.resource, request, outcome)
             case purposes.ReportNode("paths"):
                 self._paths_due_at = 0.0  # a further report waits for a turn of its own
-            case purposes.ClearStopping() | purposes.CountFailures() | purposes.RecordResets() | purposes.ReportNode():
+            case (
+                purposes.ClearStoppingFlag()
+                | purposes.CountFailures()
+                | purposes.RecordWatchdogResets()
+                | purposes.ReportNode()
+            ):
                 pass  # the store's watch shows the result
 
     def on_resource_state(
@@ -294,10 +299,10 @@ class DaemonDecisions:
         self.membership.compatible = functional_level(self.view) <= self.membership.software.release
         self._write_own_status(report, busy, now)
         self.view.authority.barred = barred_nodes(self.view, self._wall_s())
-        self.view.authority.expulsions_left = left(self.view, self._wall_s())
+        self.view.authority.expulsions_left = remaining_expulsions(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
         self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
-        update_suspended(self.view, self.node, report)
+        update_node_liveness(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
         key_change = self.view.key_change
         self.membership.single_node_lease.members_restart = key_change is not None and key_change.record.step != "done"
@@ -386,7 +391,7 @@ class DaemonDecisions:
         return touched | {group for group, due in self._group_owner.due.items() if due <= now}
 
     def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:
-        if purposes.Assign() in busy:
+        if purposes.AssignGroups() in busy:
             return touched
         request, decided, again = self._coordinator.assign(touched)
         self._outputs += decided
@@ -402,8 +407,8 @@ class DaemonDecisions:
 
     def _record_resets(self, now: float, busy: frozenset[purposes.Purpose]) -> None:
         (guards, writes), self._next_reset_at = self._resets.step(self.view, now)
-        if writes and purposes.RecordResets() not in busy:
-            self._send(CommitRequest(purposes.RecordResets(), guards, writes))
+        if writes and purposes.RecordWatchdogResets() not in busy:
+            self._send(CommitRequest(purposes.RecordWatchdogResets(), guards, writes))
 
     def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
         """Write this node's status records, but only while it is a cluster member (rule 14)."""
@@ -461,7 +466,7 @@ class DaemonDecisions:
         spent = self.view.authority.expulsions_left == 0
         if up and self._group_owner.stuck_groups and not spent and self.membership.give_up():
             stuck = ", ".join(sorted(self._group_owner.stuck_groups.values()))
-            self._outputs.append(RuleNote(10, "gives up its incarnation", self.node, f"{stuck} does not stop"))
+            self._outputs.append(RuleLogEntry(10, "gives up its incarnation", self.node, f"{stuck} does not stop"))
             self._repeat_step = True
         if up and purposes.ReportGroups() not in busy:
             request = self._group_owner.report_status(now)
@@ -498,7 +503,7 @@ class DaemonDecisions:
         return self.membership.is_up(self.view.authority)
 
     @property
-    def runs(self) -> dict[str, GroupRun]:
+    def runs(self) -> dict[str, GroupController]:
         """The groups that are running or being terminated on this node."""
         return self._group_owner.runs
 
@@ -512,9 +517,11 @@ class DaemonDecisions:
         known = self.view.node_intents.get(self.node)
         if self._takes_groups or known is None or not known.record.stopping:
             self._takes_groups = True  # from now on, *stopping* is meant for this incarnation
-        elif not any(request.purpose == purposes.ClearStopping() for request in self._requests.values()):
+        elif not any(request.purpose == purposes.ClearStoppingFlag() for request in self._requests.values()):
             renewed = replace(known.record, stopping=False, restarting=False)
             key = f"{keys.INTENT_NODE}{self.node}"
             self._send(
-                CommitRequest(purposes.ClearStopping(), (Unchanged(key, known.revision),), (Put(key, encode(renewed)),))
+                CommitRequest(
+                    purposes.ClearStoppingFlag(), (Unchanged(key, known.revision),), (Put(key, encode(renewed)),)
+                )
             )

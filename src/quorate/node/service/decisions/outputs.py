@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
-from quorate.core.authority.step_context import Request, RuleNote
+from quorate.core.authority.step_context import Request, RuleLogEntry
 from quorate.core.group_run import Command
-from quorate.core.replication.adoption import Adopt
-from quorate.core.replication.durability import UseSetting
-from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, Seal
+from quorate.core.replication.adoption import AdoptData
+from quorate.core.replication.durability import ApplySyncSetting
+from quorate.core.replication.replica import (
+    CloseReplica,
+    CreateInitialData,
+    FollowPrimary,
+    OpenReplica,
+    RebuildReplica,
+    SealReplica,
+)
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import Assignment, ResourceSpec
 from quorate.wire.host_names import OWN_PREFIX
@@ -36,7 +43,16 @@ class ReplicaOrder(LocalValue):
     """A command for the local replica of a replicated resource, to be sent to its resource host process."""
 
     spec: ResourceSpec
-    step: Open | Close | Seal | Follow | Rebuild | Create | Adopt | UseSetting
+    step: (
+        OpenReplica
+        | CloseReplica
+        | SealReplica
+        | FollowPrimary
+        | RebuildReplica
+        | CreateInitialData
+        | AdoptData
+        | ApplySyncSetting
+    )
     number: int = 0
     """For a step that changes the primary's setting, the number that identifies its confirmation."""
 
@@ -76,7 +92,7 @@ Output = (
     | Prepare
     | NeedHost
     | GroupSettled
-    | RuleNote
+    | RuleLogEntry
     | AssignmentDecided
 )
 

@@ -10,31 +10,31 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from quorate.core.authority import purposes
-from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
+from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
 from quorate.core.failover.initial_data import initial_data_obstacle
 from quorate.core.failover.replica_reports import replica_statuses
 from quorate.core.placement.replicas import durability_policy_of, has_replica, replica_nodes
-from quorate.core.replication.adoption import Adopt, adoption_number, adoption_step, data_identity
+from quorate.core.replication.adoption import AdoptData, adoption_number, adoption_step, data_identity
 from quorate.core.replication.durability import (
-    PendingSetting,
-    UseSetting,
-    WriteRecord,
+    ApplySyncSetting,
+    PendingSyncSetting,
+    WriteReplicationRecord,
     next_durability_step,
-    record_for_start,
+    record_before_promotion,
 )
 from quorate.core.replication.replica import (
-    Close,
-    Create,
-    Follow,
-    MarkComplete,
-    MarkIncomplete,
-    Open,
+    CloseReplica,
+    CreateInitialData,
+    FollowPrimary,
+    MarkInSync,
+    MarkOutOfSync,
+    OpenReplica,
     Promotion,
-    Rebuild,
+    RebuildReplica,
     ReplicaState,
-    Seal,
+    SealReplica,
     may_promote,
-    replica_step,
+    next_replica_step,
 )
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -101,7 +101,7 @@ class ReplicaManager:
 
     def _needs_another_resync(self, resource: str, state: ReplicaState) -> bool:
         before, known = self._states.get(resource), self._view.replication.get(resource)
-        if before is None or known is None or not isinstance(self._steps.get(resource), Rebuild):
+        if before is None or known is None or not isinstance(self._steps.get(resource), RebuildReplica):
             return False
         was_whole = before.complete and before.fits and before.data == known.record.data
         return was_whole and not (state.complete and state.fits)
@@ -138,16 +138,16 @@ class ReplicaManager:
             if not spec.is_replicated or assignment is None:
                 continue
             if not has_replica(self._view, spec, self._node):
-                is_closed = isinstance(self._steps.get(spec.id), Close)
+                is_closed = isinstance(self._steps.get(spec.id), CloseReplica)
                 self.forget(frozenset({spec.id}))
-                self._steps[spec.id] = Close()
+                self._steps[spec.id] = CloseReplica()
                 if state is not None and not is_closed:
-                    yield ReplicaOrder(spec, Close())
+                    yield ReplicaOrder(spec, CloseReplica())
                 continue
             if state is None:
-                if not isinstance(self._steps.get(spec.id), Open):
-                    self._steps[spec.id] = Open()
-                    yield ReplicaOrder(spec, Open())
+                if not isinstance(self._steps.get(spec.id), OpenReplica):
+                    self._steps[spec.id] = OpenReplica()
+                    yield ReplicaOrder(spec, OpenReplica())
                 continue
             written = purposes.ReportReplica(spec.id) in busy
             for wanted in self._wanted(spec, assignment.record, state, incarnation, now):
@@ -157,7 +157,7 @@ class ReplicaManager:
                         yield self._record_request(spec, wanted)
                     case ReplicationRecord():
                         pass
-                    case UseSetting(setting=setting):
+                    case ApplySyncSetting(setting=setting):
                         last, _ = self._orders.get(spec.id, (0, setting))
                         number = max(last + 1, int(now * 1000))  # higher than those of a previous daemon
                         self._orders[spec.id], self._steps[spec.id] = (number, setting), wanted
@@ -176,7 +176,15 @@ class ReplicaManager:
 
     def _wanted(
         self, spec: ResourceSpec, assignment: Assignment, state: ReplicaState, incarnation: str, now: float
-    ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild | Create | Adopt | UseSetting]:
+    ) -> Iterator[
+        ReplicationRecord
+        | SealReplica
+        | FollowPrimary
+        | RebuildReplica
+        | CreateInitialData
+        | AdoptData
+        | ApplySyncSetting
+    ]:
         """Yield the next command for a local replica, or the replication record that must be written first."""
         known = self._view.replication.get(spec.id)
         leads = (assignment.owner, assignment.incarnation, assignment.phase) == (self._node, incarnation, "run")
@@ -192,7 +200,7 @@ class ReplicaManager:
             if intent.move is not None and intent.move.is_immediate:
                 return  # the next owner would create another database, and this node could never follow it
             if not state.complete:
-                yield Create()
+                yield CreateInitialData()
             elif state.is_exact and self._has_reported(spec.id, state.data):
                 yield self._first_record(state)
         elif (leads or stops) and known is not None and state.in_force is not None:
@@ -205,9 +213,9 @@ class ReplicaManager:
             match next_durability_step(
                 known.record, self._node, state.in_force, followers, ordered, policy, needing_resync
             ):
-                case WriteRecord(record=record):
+                case WriteReplicationRecord(record=record):
                     yield record
-                case UseSetting() as setting:
+                case ApplySyncSetting() as setting:
                     yield setting
                 case None:
                     pass
@@ -224,7 +232,7 @@ class ReplicaManager:
         record: ReplicationRecord,
         state: ReplicaState,
         incarnation: str,
-    ) -> Iterator[ReplicationRecord | Adopt]:
+    ) -> Iterator[ReplicationRecord | AdoptData]:
         self._given_up.discard(spec.id)
         status, known = (
             self._build_status(spec, state, incarnation),
@@ -242,8 +250,10 @@ class ReplicaManager:
         record: ReplicationRecord,
         state: ReplicaState,
         incarnation: str,
-    ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild]:
-        rebuild = Rebuild(primary=assignment.owner, number=assignment.number, adoption=adoption_number(record.data))
+    ) -> Iterator[ReplicationRecord | SealReplica | FollowPrimary | RebuildReplica]:
+        rebuild = RebuildReplica(
+            primary=assignment.owner, number=assignment.number, adoption=adoption_number(record.data)
+        )
         if spec.id in self._given_up and assignment.phase == "run":
             self._given_up.discard(spec.id)
             yield rebuild
@@ -251,21 +261,21 @@ class ReplicaManager:
         if self._steps.get(spec.id) == rebuild and not state.fits:
             return  # the host is about to resync, or is already doing so
         status = self._build_status(spec, state, incarnation)
-        match replica_step(self._node, assignment, record, status, fits=state.fits):
-            case MarkComplete(record=changed) | MarkIncomplete(record=changed):
+        match next_replica_step(self._node, assignment, record, status, fits=state.fits):
+            case MarkInSync(record=changed) | MarkOutOfSync(record=changed):
                 yield changed
             case None:
                 pass
-            case Follow() as follow:
+            case FollowPrimary() as follow:
                 request = self._view.intent(spec.group).replica_requests.get(self._node)
                 yield replace(follow, request=request if request and request.number == follow.number else None)
             case wanted:
                 yield wanted
 
-    def _unconfirmed(self, resource: str, state: ReplicaState) -> PendingSetting | None:
+    def _unconfirmed(self, resource: str, state: ReplicaState) -> PendingSyncSetting | None:
         """Return the last synchronous replication setting sent to the primary if it is unconfirmed, else None."""
         number, setting = self._orders.get(resource, (-1, None))
-        return PendingSetting(setting=setting) if state.order != number else None
+        return PendingSyncSetting(setting=setting) if state.order != number else None
 
     def _record_for_start(
         self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState
@@ -274,7 +284,7 @@ class ReplicaManager:
         if record.durability[-1].primary != self._node:
             return record
         available = () if state.is_not_followed else self._view.authority.up()
-        return record_for_start(record, durability_policy_of(self._view, spec), available)
+        return record_before_promotion(record, durability_policy_of(self._view, spec), available)
 
     def _has_reported(self, resource: str, data: str) -> bool:
         """Return True if etcd records that this node has an intact replica with the data identity `data`."""
@@ -318,7 +328,11 @@ class ReplicaManager:
         if known is None:
             return
         self._view.dirty.add(known.record.group)
-        if isinstance(outcome, Responded) and isinstance(outcome.result, CommitResult) and outcome.result.succeeded:
+        if (
+            isinstance(outcome, ResponseOutcome)
+            and isinstance(outcome.result, CommitResult)
+            and outcome.result.succeeded
+        ):
             for write in request.writes:
                 if isinstance(write, Put) and write.key == keys.REPLICATION + resource:
                     self._record_given_up(resource, write.value)
