@@ -18,9 +18,9 @@ from typing import NoReturn
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.session import print_problem
 from quorate.cli.terminal import echo, replace_unprintable_characters
-from quorate.demo.run import LAB, SLACK_MS, Demo, WebServerDemo
-from quorate.demo.services import Services
-from quorate.demo.two_nodes import TwoNodes
+from quorate.demo.run import LAB_NAME, OUTAGE_TOLERANCE_MS, Demo, WebServerDemo
+from quorate.demo.services import ServicesDemo
+from quorate.demo.two_nodes import TwoNodeDemo
 from quorate.lab.cluster import destroy_lab
 from quorate.lab.loopback import WEAK_ISOLATION
 from quorate.lab.plan import LabError, default_directory
@@ -33,7 +33,7 @@ from quorate.runtime.overriding import override
 NETWORK_OUTAGE_S = 10.0
 
 
-class ThreeNodes(WebServerDemo):
+class ThreeNodeDemo(WebServerDemo):
     """The demo with three voting nodes."""
 
     skipped_on_loopback = "the virtual IP and the network outage"
@@ -49,17 +49,17 @@ class ThreeNodes(WebServerDemo):
         self.step(
             f"{first} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(first),
-            max_outage_ms=2 * SLACK_MS,  # the node is still starting, and uses the CPUs
+            max_outage_ms=2 * OUTAGE_TOLERANCE_MS,  # the node is still starting, and uses the CPUs
         )
         self.step(
             "the group is moved to node3",
             lambda: self.cli("group", "move", GROUP, "--to", "node3"),
-            max_outage_ms=SLACK_MS,
+            max_outage_ms=OUTAGE_TOLERANCE_MS,
         )
-        self.step("node3 is drained", lambda: self.cli("node", "drain", "node3"), max_outage_ms=SLACK_MS)
+        self.step("node3 is drained", lambda: self.cli("node", "drain", "node3"), max_outage_ms=OUTAGE_TOLERANCE_MS)
         self.cli("node", "resume", "node3")
         owner = scenario.owner()
-        self.step(f"the web server on {owner.name} crashes", self._crash, max_outage_ms=SLACK_MS)
+        self.step(f"the web server on {owner.name} crashes", self._crash, max_outage_ms=OUTAGE_TOLERANCE_MS)
         self.step(
             f"the daemon of {owner.name} is killed",
             lambda: lab.kill(owner.name, ["service"]),
@@ -71,7 +71,7 @@ class ThreeNodes(WebServerDemo):
             self.step(
                 f"the switch is off for {NETWORK_OUTAGE_S:g} s",
                 self._restart_switch,
-                max_outage_ms=1000 * NETWORK_OUTAGE_S + 2 * SLACK_MS,
+                max_outage_ms=1000 * NETWORK_OUTAGE_S + 2 * OUTAGE_TOLERANCE_MS,
                 changes=False,
             )
             self.check("the web server has kept its process", passed=server in group_processes(lab, owner))
@@ -124,7 +124,7 @@ def main() -> int:
     prefer_own_programs()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, _interrupted)
-    chosen = Services if options.services else TwoNodes if options.two_nodes else ThreeNodes
+    chosen = ServicesDemo if options.services else TwoNodeDemo if options.two_nodes else ThreeNodeDemo
     if reason := why_no_namespaces():
         if chosen.systemd:
             print_problem(error("demo_without_namespaces", reason=reason))
@@ -136,9 +136,9 @@ def main() -> int:
 
 
 def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
-    directory: Path = default_directory(LAB)
+    directory: Path = default_directory(LAB_NAME)
     if destroy_lab(directory):
-        echo(f"The lab {LAB} of an earlier run was removed.")
+        echo(f"The lab {LAB_NAME} of an earlier run was removed.")
     demo: Demo | None = None
     try:
         demo = chosen(profile)

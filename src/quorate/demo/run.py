@@ -19,10 +19,10 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
 
-SLACK_MS = 1000.0
+OUTAGE_TOLERANCE_MS = 1000.0
 """How far an outage may exceed the maximum failover time, in ms, because one host runs all nodes."""
 
-LAB = "demo"
+LAB_NAME = "demo"
 
 
 class Demo:
@@ -38,7 +38,7 @@ class Demo:
         self.began = time.monotonic()
         self.failures: list[str] = []
         lab = Lab.create(
-            LAB, self.nodes, profile, namespaces=can_use_namespaces(), quorum=self.quorum, systemd=self.systemd
+            LAB_NAME, self.nodes, profile, namespaces=can_use_namespaces(), quorum=self.quorum, systemd=self.systemd
         )
         self.scenario = Scenario(lab, self.say)
         self.bound_ms = 0.0
@@ -61,7 +61,7 @@ class Demo:
         """Compute and print the maximum downtime after a node failure."""
         bound_s = self.scenario.cli_json("status").get("takeover_bound_s")
         bound_ms = (bound_s if isinstance(bound_s, float) else 0.0) * 1000
-        self.bound_ms = bound_ms + SLACK_MS
+        self.bound_ms = bound_ms + OUTAGE_TOLERANCE_MS
         self.say(f"all nodes are up; if a node fails, its groups start on another node after at most {bound_ms:.0f} ms")
 
     def running_node(self) -> str:

@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.cli.terminal import echo
-from quorate.demo.run import SLACK_MS, Demo
+from quorate.demo.run import OUTAGE_TOLERANCE_MS, Demo
 from quorate.lab import backends, outages
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
@@ -35,24 +35,26 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script
 
-SOURCE: Final = Path(__file__).resolve().parents[3]
-TUTORIAL: Final = "docs/howto/write-a-resource-type.md"
-DATA: Final = f"{SHARED_POINT}/database"
+REPOSITORY_ROOT: Final = Path(__file__).resolve().parents[3]
+TUTORIAL_PATH: Final = "docs/howto/write-a-resource-type.md"
+POSTGRESQL_DATA_DIRECTORY: Final = f"{SHARED_POINT}/database"
 COMMAND_TIMEOUT_S: Final = 120.0
 RECOVERY_TIMEOUT_S: Final = 60.0
 
-PREPARE: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_POINT, AGENT=AGENT)
+PREPARE_MACHINE_SCRIPT: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_POINT, AGENT=AGENT)
 
-CREATE_DATABASE: Final = read_script(__file__, "make-database", DATA=DATA)
+CREATE_DATABASE_SCRIPT: Final = read_script(__file__, "make-database", DATA=POSTGRESQL_DATA_DIRECTORY)
 
-FILL_DISKS: Final = read_script(__file__, "fill-disks", ORDERS=disk_path("orders"), DATA=DATA, FILES=disk_path("files"))
+FILL_DISKS_SCRIPT: Final = read_script(
+    __file__, "fill-disks", ORDERS=disk_path("orders"), DATA=POSTGRESQL_DATA_DIRECTORY, FILES=disk_path("files")
+)
 
-CREATE_TABLE: Final = "create table written (at timestamptz default now(), node text)"
-WRITE: Final = "insert into written (node) values (trim(pg_read_file('/etc/hostname'))) returning node"
+CREATE_TABLE_SQL: Final = "create table written (at timestamptz default now(), node text)"
+INSERT_SQL: Final = "insert into written (node) values (trim(pg_read_file('/etc/hostname'))) returning node"
 
 
 @dataclass(frozen=True, slots=True)
-class Service:
+class DemoService:
     """A service of the demo: its group, the last octet of its address, its port, and how it is probed."""
 
     group: str
@@ -72,35 +74,41 @@ class Service:
         return f"10.77.9.{self.number}"
 
 
-WEB: Final = Service("web", "nginx, a systemd unit", 101, 80, 1000.0)
-QUERY: Final = ("--every-ms", "100", "--limit-ms", "500", "--query", WRITE)
-WRITE_THRESHOLD_MS: Final = 300.0
+NGINX_SERVICE: Final = DemoService("web", "nginx, a systemd unit", 101, 80, 1000.0)
+SQL_PROBER_OPTIONS: Final = ("--every-ms", "100", "--limit-ms", "500", "--query", INSERT_SQL)
+WRITE_OUTAGE_THRESHOLD_MS: Final = 300.0
 """The outage threshold for clients that write to disk. They send fewer requests, and wait longer."""
-DATABASE: Final = Service(
-    "db", "PostgreSQL, by its OCF agent", 102, 5432, 8000.0, QUERY, threshold_ms=WRITE_THRESHOLD_MS
+OCF_POSTGRESQL_SERVICE: Final = DemoService(
+    "db", "PostgreSQL, by its OCF agent", 102, 5432, 8000.0, SQL_PROBER_OPTIONS, threshold_ms=WRITE_OUTAGE_THRESHOLD_MS
 )
-SITE: Final = Service("site", "a type of our own", 103, 8000, 3000.0)
-ORDERS: Final = Service(
-    "orders", "PostgreSQL on a disk that moves", 104, 5433, 5000.0, QUERY, threshold_ms=WRITE_THRESHOLD_MS
+STATIC_SITE_SERVICE: Final = DemoService("site", "a type of our own", 103, 8000, 3000.0)
+DISK_POSTGRESQL_SERVICE: Final = DemoService(
+    "orders",
+    "PostgreSQL on a disk that moves",
+    104,
+    5433,
+    5000.0,
+    SQL_PROBER_OPTIONS,
+    threshold_ms=WRITE_OUTAGE_THRESHOLD_MS,
 )
-GRACE_S: Final = 5
+NFS_GRACE_PERIOD_S: Final = 5
 """The NFS grace period. The demo's client cannot reclaim its open file, so it has to wait."""
-RECORD: Final = "/srv/files/public/record"
-FILES: Final = Service(
+NFS_TEST_FILE: Final = "/srv/files/public/record"
+NFS_SERVICE: Final = DemoService(
     "files",
-    f"an NFS share on a disk that moves (grace period {GRACE_S} s)",
+    f"an NFS share on a disk that moves (grace period {NFS_GRACE_PERIOD_S} s)",
     105,
     2049,
-    GRACE_S * 1000 + 2000.0,
-    ("--file", RECORD),
+    NFS_GRACE_PERIOD_S * 1000 + 2000.0,
+    ("--file", NFS_TEST_FILE),
     "quorate.lab.probes.nfs_prober",
-    WRITE_THRESHOLD_MS,
+    WRITE_OUTAGE_THRESHOLD_MS,
 )
-ON_DISKS: Final = (ORDERS, FILES)
-SERVICES: Final = (WEB, DATABASE, SITE, *ON_DISKS)
+SERVICES_WITH_DISKS: Final = (DISK_POSTGRESQL_SERVICE, NFS_SERVICE)
+SERVICES: Final = (NGINX_SERVICE, OCF_POSTGRESQL_SERVICE, STATIC_SITE_SERVICE, *SERVICES_WITH_DISKS)
 
 
-class Services(Demo):
+class ServicesDemo(Demo):
     """The demo with five services on machines with systemd."""
 
     systemd = True
@@ -134,9 +142,9 @@ class Services(Demo):
         fenced = self.scenario.cli_json("node", "show", "node2")["proof"] == "fenced"
         self.check("the disks moved after the fence device had confirmed that node2 is off", passed=fenced)
         self._power_on("node2")
-        owner = self._owners()[WEB.group]
-        self._step(f"nginx on {owner} crashes", lambda: self._crash(owner), (WEB,), SLACK_MS)
-        self._step(f"{owner} reboots", lambda: self._shut_down(owner), SERVICES, SLACK_MS)
+        owner = self._owners()[NGINX_SERVICE.group]
+        self._step(f"nginx on {owner} crashes", lambda: self._crash(owner), (NGINX_SERVICE,), OUTAGE_TOLERANCE_MS)
+        self._step(f"{owner} reboots", lambda: self._shut_down(owner), SERVICES, OUTAGE_TOLERANCE_MS)
         self._power_on(owner)
 
     # ---------------------------------------------------------------- start
@@ -146,25 +154,29 @@ class Services(Demo):
         lab = self.scenario.lab
         self.say("three machines with systemd have started; building the Debian package")
         shared = lab.directory / SHARED_DIRECTORY
-        built = subprocess.run((SOURCE / "packaging/build", "--local"), capture_output=True, text=True, check=False)
+        built = subprocess.run(
+            (REPOSITORY_ROOT / "packaging/build", "--local"), capture_output=True, text=True, check=False
+        )
         if built.returncode:
             raise LabError("lab_program_failed", command="packaging/build", problem=backends.error_text(built))
-        (shared / "quorate.deb").write_bytes((SOURCE / built.stdout.strip()).read_bytes())
-        (code,) = re.findall(r"^```python\n(.*?)^```$", (SOURCE / TUTORIAL).read_text(), re.DOTALL | re.MULTILINE)
+        (shared / "quorate.deb").write_bytes((REPOSITORY_ROOT / built.stdout.strip()).read_bytes())
+        (code,) = re.findall(
+            r"^```python\n(.*?)^```$", (REPOSITORY_ROOT / TUTORIAL_PATH).read_text(), re.DOTALL | re.MULTILINE
+        )
         (shared / "static_site.py").write_text(code)
         (shared / AGENT).write_text(AGENT_PROGRAM)
         for machine in lab.plan.node_machines:
-            self._shell(machine.name, f"dpkg --force-unsafe-io -i {SHARED_POINT}/quorate.deb; {PREPARE}")
+            self._shell(machine.name, f"dpkg --force-unsafe-io -i {SHARED_POINT}/quorate.deb; {PREPARE_MACHINE_SCRIPT}")
         self.say("Quorate is installed on all machines")
 
     def _set_up_disks(self, stack: ExitStack) -> None:
         """Attach two disks to all machines, and set up a power switch that can fence each machine."""
         lab = self.scenario.lab
-        self.binaries = self._shell("node1", CREATE_DATABASE).split()[-1]
-        self.disks = SharedDisks(lab, [service.group for service in ON_DISKS])
+        self.binaries = self._shell("node1", CREATE_DATABASE_SCRIPT).split()[-1]
+        self.disks = SharedDisks(lab, [service.group for service in SERVICES_WITH_DISKS])
         for machine in lab.plan.node_machines:
             self.disks.attach(machine.name)
-        self._shell("node1", FILL_DISKS)
+        self._shell("node1", FILL_DISKS_SCRIPT)
         stack.enter_context(power_switch(lab, self.disks.power_off))
         plugs = [word for machine in lab.plan.node_machines for word in ("--node", f"{machine.name}={machine.name}")]
         self.cli("fence", "create", "power-switch", "--agent", AGENT, *plugs)
@@ -173,30 +185,30 @@ class Services(Demo):
 
     def _create_groups(self) -> None:
         programs = self.binaries
-        pgsql = (f"pgdata={DATA}", f"pgctl={programs}/pg_ctl", f"psql={programs}/psql")
-        postgres = (
-            f"command_line={programs}/postgres -D /srv/orders/data -p {ORDERS.port} -c recovery_init_sync_method=syncfs"
+        pgsql = (f"pgdata={POSTGRESQL_DATA_DIRECTORY}", f"pgctl={programs}/pg_ctl", f"psql={programs}/psql")
+        postgres = f"command_line={programs}/postgres -D /srv/orders/data -p {DISK_POSTGRESQL_SERVICE.port} -c recovery_init_sync_method=syncfs"
+        share = (f"folder={Path(NFS_TEST_FILE).parent}", "clients=10.77.9.0/24", f"grace_s={NFS_GRACE_PERIOD_S}")
+        self._create_group(NGINX_SERVICE, "systemd:nginx")
+        self._create_group(OCF_POSTGRESQL_SERVICE, "ocf:heartbeat:pgsql", *pgsql)
+        self._create_group(STATIC_SITE_SERVICE, "static_site", "folder=/srv/www")
+        self._create_group(
+            DISK_POSTGRESQL_SERVICE, "Generic Application", postgres, "user=postgres", "stop_signal=SIGINT"
         )
-        share = (f"folder={Path(RECORD).parent}", "clients=10.77.9.0/24", f"grace_s={GRACE_S}")
-        self._create_group(WEB, "systemd:nginx")
-        self._create_group(DATABASE, "ocf:heartbeat:pgsql", *pgsql)
-        self._create_group(SITE, "static_site", "folder=/srv/www")
-        self._create_group(ORDERS, "Generic Application", postgres, "user=postgres", "stop_signal=SIGINT")
-        self._create_group(FILES, "NFS Share", *share)
-        for service in (DATABASE, ORDERS):
-            self._query(service, CREATE_TABLE)
+        self._create_group(NFS_SERVICE, "NFS Share", *share)
+        for service in (OCF_POSTGRESQL_SERVICE, DISK_POSTGRESQL_SERVICE):
+            self._query(service, CREATE_TABLE_SQL)
 
-    def _create_group(self, service: Service, type_name: str, *settings: str) -> None:
+    def _create_group(self, service: DemoService, type_name: str, *settings: str) -> None:
         group, needs = service.group, list[str]()
         address = (f"address={service.address}", "prefix_length=24")
         self.cli("group", "create", group, "--preferred", "node2")
-        if service in ON_DISKS:
+        if service in SERVICES_WITH_DISKS:
             disk = (f"device={disk_path(group)}", f"mount_point=/srv/{group}")
             needs += self._create_resource(group, "disk", "File System", disk)
-        if service is not FILES:
+        if service is not NFS_SERVICE:
             needs += self._create_resource(group, "address", "IP Address", address)
         made = self._create_resource(group, "service", type_name, settings, needs)
-        if service is FILES:  # clients must never reach a node whose NFS server does not run yet
+        if service is NFS_SERVICE:  # clients must never reach a node whose NFS server does not run yet
             self._create_resource(group, "address", "IP Address", address, made)
         self.cli("group", "start", group, "--wait")
         self.say(f"group {group} is online: {service.what}, at {service.address}")
@@ -214,7 +226,9 @@ class Services(Demo):
 
     # ---------------------------------------------------------------- steps
 
-    def _step(self, title: str, act: Callable[[], float], services: tuple[Service, ...], max_outage_ms: float) -> None:
+    def _step(
+        self, title: str, act: Callable[[], float], services: tuple[DemoService, ...], max_outage_ms: float
+    ) -> None:
         """Inject a failure, wait until all services respond again, and print the downtime of each."""
         echo("")
         self.say(title)
@@ -258,32 +272,34 @@ class Services(Demo):
 
     def _check_at_the_end(self) -> None:
         echo("")
-        for service in (WEB, SITE):
+        for service in (NGINX_SERVICE, STATIC_SITE_SERVICE):
             probes = self._probes(service)
             held = not outages.find_split_brain(probes)
             self.check(
                 f"{service.what}: two nodes never responded at the same time ({len(probes)} probes)", passed=held
             )
-        for service in (DATABASE, ORDERS):
+        for service in (OCF_POSTGRESQL_SERVICE, DISK_POSTGRESQL_SERVICE):
             confirmed = sum(probe.ok for probe in self._probes(service))
             stored = int(self._query(service, "select count(*) from written"))
             self.check(
                 f"{service.what}: has all {confirmed} rows that it had confirmed", passed=0 < confirmed <= stored
             )
-        confirmed = sum(probe.ok for probe in self._probes(FILES))
-        written = self._shell(self._owners()[FILES.group], f"cat {RECORD}")
+        confirmed = sum(probe.ok for probe in self._probes(NFS_SERVICE))
+        written = self._shell(self._owners()[NFS_SERVICE.group], f"cat {NFS_TEST_FILE}")
         whole = written.startswith("".join(map(LINE_FORMAT.format, range(confirmed))))
-        self.check(f"{FILES.what}: has all {confirmed} lines that it had confirmed", passed=confirmed > 0 and whole)
+        self.check(
+            f"{NFS_SERVICE.what}: has all {confirmed} lines that it had confirmed", passed=confirmed > 0 and whole
+        )
 
     # ---------------------------------------------------------------- queries
 
-    def _record(self, service: Service) -> Path:
+    def _record(self, service: DemoService) -> Path:
         return self.scenario.lab.directory / f"{service.group}.jsonl"
 
-    def _probes(self, service: Service) -> list[outages.Probe]:
+    def _probes(self, service: DemoService) -> list[outages.Probe]:
         return outages.read_probes(self._record(service))
 
-    def _has_recovered(self, service: Service, began_s: float) -> bool:
+    def _has_recovered(self, service: DemoService, began_s: float) -> bool:
         """Return True if the service responds, and any failure since this time is over or had no effect."""
         probes = outages.between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
         return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
@@ -293,7 +309,7 @@ class Services(Demo):
         assert isinstance(groups, list)
         return {str(group["name"]): str(group["owner"]) for group in groups}
 
-    def _query(self, service: Service, text: str) -> str:
+    def _query(self, service: DemoService, text: str) -> str:
         words = f'psql -h {service.address} -p {service.port} -U postgres -tAc "{text}"'
         return self._shell(self.running_node(), words).strip()
 

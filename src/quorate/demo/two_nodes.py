@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from quorate.demo.run import SLACK_MS, WebServerDemo
+from quorate.demo.run import OUTAGE_TOLERANCE_MS, WebServerDemo
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import GROUP, PROGRAM
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
-CLAIM_MS = 600.0
+STORAGE_CLAIM_ALLOWANCE_MS = 600.0
 """Extra failover time, in ms, because a node must first claim the quorum storage and start its etcd member."""
-COLD_START_MS = 15_000.0
+MAX_COLD_START_MS = 15_000.0
 """Maximum milliseconds for a cold start: both nodes lose power, one starts, and the group runs again."""
 
 
-class TwoNodes(WebServerDemo):
+class TwoNodeDemo(WebServerDemo):
     """The demo with two nodes and a quorum storage that both can reach."""
 
     nodes = 2
@@ -36,13 +36,13 @@ class TwoNodes(WebServerDemo):
         self.step(
             f"{owner}, the owner of the group and of the quorum storage, loses power",
             lambda: lab.power_off(owner),
-            max_outage_ms=self.bound_ms + CLAIM_MS,
+            max_outage_ms=self.bound_ms + STORAGE_CLAIM_ALLOWANCE_MS,
         )
         self.check(f"{other} now controls the quorum storage", passed=self.holder() == other)
         self.step(
             f"{owner} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(owner),
-            max_outage_ms=SLACK_MS,
+            max_outage_ms=OUTAGE_TOLERANCE_MS,
         )
         self.wait_until_all_vote()
         self.start_stale_node(owner, other)
@@ -96,7 +96,7 @@ class TwoNodes(WebServerDemo):
             return began_s
 
         title = f"{owner} loses power too; {other} has older data, and starts alone"
-        self.step(title, start, max_outage_ms=COLD_START_MS)
+        self.step(title, start, max_outage_ms=MAX_COLD_START_MS)
         groups = str(self.scenario.cli_json("group", "list"))
         self.check(
             f"the group that was created while {other} was off still exists", passed="written-while-away" in groups
