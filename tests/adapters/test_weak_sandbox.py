@@ -15,7 +15,7 @@ from real_nodes.real_processes import has_ended, wait_until
 
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.sandbox import LaunchFailed
-from quorate.files.lab_isolation import MARKER, has_weak_isolation
+from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER, has_weak_isolation
 from quorate.lab.plan import MACHINE_ENVIRONMENT
 from quorate.node.config.paths import ROOT_VARIABLE
 
@@ -25,7 +25,7 @@ DAEMON = "setsid --fork sh -c 'echo $$; exec sleep 100'"
 @pytest.fixture
 def node(tmp_path: Path) -> dict[str, str]:
     """The environment of a lab node with weak isolation."""
-    (tmp_path / MARKER).touch()
+    (tmp_path / WEAK_ISOLATION_MARKER).touch()
     return {MACHINE_ENVIRONMENT: str(tmp_path), ROOT_VARIABLE: str(tmp_path / "root")}
 
 
@@ -60,7 +60,7 @@ def test_weak_isolation_needs_a_lab_node_with_the_marker(node: dict[str, str], t
         assert not has_weak_isolation({name: value})
     for root in ("/", "/tmp/..", "/srv/other"):
         assert not has_weak_isolation(node | {ROOT_VARIABLE: root})
-    (tmp_path / MARKER).unlink()
+    (tmp_path / WEAK_ISOLATION_MARKER).unlink()
     assert not has_weak_isolation(node)
 
 

@@ -39,7 +39,7 @@ async def open_proxy(
     paths = FilePaths(console.parent)
     make_pki(paths)
     proxy = ConsoleProxy(console, user, start_console)
-    await proxy.listen(("127.0.0.1", 0), paths.pki / key_names.NODE, paths.pki / key_names.NODE_KEY)
+    await proxy.listen(("127.0.0.1", 0), paths.pki / key_names.NODE_CERT_FILE, paths.pki / key_names.NODE_KEY_FILE)
     (server,) = proxy._servers.values()
     return proxy, server.sockets[0].getsockname()[1]
 

@@ -54,7 +54,9 @@ async def node2(
     server = await asyncio.start_server(serve, addresses[0], 0, ssl=server_tls_context(tls))
     port = server.sockets[0].getsockname()[1]
     other = await asyncio.start_server(serve, addresses[1], port, ssl=server_tls_context(tls))
-    key = parse_certificate(ssl.PEM_cert_to_DER_cert((FilePaths(directory).pki / key_names.NODE).read_text())).key_hash
+    key = parse_certificate(
+        ssl.PEM_cert_to_DER_cert((FilePaths(directory).pki / key_names.NODE_CERT_FILE).read_text())
+    ).key_hash
     async with server, other:
         yield replace(node_spec(2), api_port=port, public_key=key), (tls.certificate, tls.key), asked
 

@@ -40,7 +40,7 @@ async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(identity, "UNAUTHENTICATED_TIMEOUT_S", 0.1)
-    known, unknown = (ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA) for _ in range(2))
+    known, unknown = (ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE) for _ in range(2))
     known.load_cert_chain(rest.root / "viewer" / "client.pem", rest.root / "viewer" / "client.key")
     viewer, viewers = await asyncio.open_connection("127.0.0.1", rest.port, ssl=known)
     stranger, strangers = await asyncio.open_connection("127.0.0.1", rest.port, ssl=unknown)
@@ -82,7 +82,7 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
 @pytest.mark.parametrize("listener", ["API", "console"])
 async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
     """TLS leaves objects that refer to each other. They once filled the memory of a service."""
-    tls = patch_socket_leak(ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA))
+    tls = patch_socket_leak(ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE))
     proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_directory(rest.pki)
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = rest.port if listener == "API" else free.getsockname()[1]

@@ -98,8 +98,8 @@ async def test_password_that_is_set_with_a_revoked_certificate_is_not_written(re
 async def test_forwarded_request_of_a_revoked_caller_stops_no_node(rest: Rest) -> None:
     caller = rest.world.caller_with_key(next(iter(rest.world.view.users)))
     headers = {"x-quorate-on-behalf-of": "ann", "x-quorate-role": "operator", "x-quorate-credential": caller.credential}
-    tls = ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA)
-    tls.load_cert_chain(rest.pki / key_names.NODE, rest.pki / key_names.NODE_KEY)
+    tls = ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE)
+    tls.load_cert_chain(rest.pki / key_names.NODE_CERT_FILE, rest.pki / key_names.NODE_KEY_FILE)
     revoke_before_next_commit(rest)
     async with httpx2.AsyncClient(verify=tls, trust_env=False, headers=headers) as node:
         answer = await node.post(f"https://127.0.0.1:{rest.port}/v1/nodes/1/stop")

@@ -196,8 +196,8 @@ async def test_preview_answers_the_same_to_a_right_and_a_wrong_secret(rest: Rest
 
 def _as_node(rest: Rest, headers: Mapping[str, str]) -> httpx2.AsyncClient:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(rest.pki / key_names.NODE_CA)
-    context.load_cert_chain(rest.pki / key_names.NODE, rest.pki / key_names.NODE_KEY)
+    context.load_verify_locations(rest.pki / key_names.NODE_CA_CERT_FILE)
+    context.load_cert_chain(rest.pki / key_names.NODE_CERT_FILE, rest.pki / key_names.NODE_KEY_FILE)
     return httpx2.AsyncClient(
         verify=context, base_url=f"https://127.0.0.1:{rest.port}", headers=headers, trust_env=False
     )

@@ -61,7 +61,7 @@ class Network:
     ) -> httpx2.AsyncClient:
         """Return a client with the certificate in that folder, or without a certificate if the folder is None."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.load_verify_locations(self.pki / key_names.NODE_CA)
+        context.load_verify_locations(self.pki / key_names.NODE_CA_CERT_FILE)
         if directory is not None:
             context.load_cert_chain(directory / certificate, directory / key)
         url = f"https://127.0.0.1:{self.port}"
@@ -117,7 +117,11 @@ async def test_certificate_of_a_witness_host_is_refused_by_every_route(network: 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "authority", [(key_names.NODE_CA, key_names.NODE_CA_KEY), (key_names.USER_CA, key_names.USER_CA_KEY)]
+    "authority",
+    [
+        (key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE),
+        (key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE),
+    ],
 )
 async def test_certificate_signed_with_a_stolen_authority_key_is_refused_by_every_route(
     network: Network, authority: tuple[str, str]
@@ -144,10 +148,10 @@ async def test_certificate_of_a_foreign_authority_ends_the_connection(network: N
 async def test_node_is_refused_by_every_route_as_soon_as_its_record_is_replaced(network: Network) -> None:
     world, directory = network.world, network.pki
     listed = world.view.nodes[1].record
-    async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
+    async with network.client(directory, key_names.NODE_CERT_FILE, key_names.NODE_KEY_FILE) as http:
         assert (await http.get("/v1/me")).json()["role"] == "administrator"
         await world.put((f"{keys.SPEC_NODE}1", replace(listed, public_key="another")))
-    await refused_everywhere(network, network.client(directory, key_names.NODE, key_names.NODE_KEY))
+    await refused_everywhere(network, network.client(directory, key_names.NODE_CERT_FILE, key_names.NODE_KEY_FILE))
 
 
 @pytest.mark.conformance("SL-06")
@@ -274,7 +278,7 @@ async def test_new_certificate_of_the_site_is_shown_at_once_also_with_another_ki
 async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_eviction(network: Network) -> None:
     world, directory = network.world, network.pki
     listed = world.view.nodes[1].record
-    async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
+    async with network.client(directory, key_names.NODE_CERT_FILE, key_names.NODE_KEY_FILE) as http:
         held = decode((await http.get("/v1/keys")).content, KeysResponse).held
     assert held == world.signer.shared_keys()
     await issue_client_certificate(world, network.root / "bob", "bob", "administrator")
@@ -282,7 +286,7 @@ async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_
         assert (await bob.get("/v1/keys")).status_code == 403
     gone = EvictedNode(node=9, name="old", at="", at_s=0.0, reason="sold", public_key=listed.public_key)
     await world.put((f"{keys.SPEC_NODE}1", replace(listed, public_key="another")), (f"{keys.EVICTED}9", gone))
-    async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
+    async with network.client(directory, key_names.NODE_CERT_FILE, key_names.NODE_KEY_FILE) as http:
         answer = decode((await http.get("/v1/keys")).content, KeysResponse)
     assert answer == KeysResponse(evicted=gone)
 
@@ -290,7 +294,7 @@ async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_
 async def test_viewer_with_too_many_connections_loses_the_oldest_one(network: Network) -> None:
     """Otherwise one viewer could use all connections, and administrators and other nodes would get none."""
     await issue_client_certificate(network.world, network.root / "ann", "ann", "viewer")
-    context = ssl.create_default_context(cafile=network.pki / key_names.NODE_CA)
+    context = ssl.create_default_context(cafile=network.pki / key_names.NODE_CA_CERT_FILE)
     context.load_cert_chain(network.root / "ann" / "client.pem", network.root / "ann" / "client.key")
     readers, writers = [], []
     for _ in range(MAX_CONNECTIONS_PER_USER + 1):

@@ -12,7 +12,7 @@ from real_nodes.hosted_processes import hosted_processes
 from quorate.adapters.alerts import RealAlertSender
 from quorate.adapters.fencing import FenceAgentRunner
 from quorate.adapters.quorum_storage.directory import DirectoryStorage
-from quorate.files.path_rights import change_problem, command_problem, replace_problem
+from quorate.files.path_rights import replaceable_path_problem, writable_code_problem, writable_file_problem
 from quorate.files.path_uses import path_checks
 from quorate.model.base import replace
 from quorate.model.common_properties import CLASSES
@@ -79,15 +79,23 @@ def home(tmp_path: Path) -> Path:
 @pytest.mark.root
 def test_file_is_safe_only_if_root_alone_can_change_it_and_every_directory_above(home: Path, tmp_path: Path) -> None:
     safe, link = tmp_path / "safe/run", tmp_path / "link"
-    assert change_problem(str(safe)) == change_problem(f"{tmp_path}/missing/run") == replace_problem("/") == ""
+    assert (
+        writable_file_problem(str(safe))
+        == writable_file_problem(f"{tmp_path}/missing/run")
+        == replaceable_path_problem("/")
+        == ""
+    )
     link.symlink_to(home / "bin")
     for path in (home / "bin/run", home / "missing", link / "run", home / "bin/../../safe/run"):
-        assert change_problem(str(path)) == f"user nobody can change the directory {home}"
-    assert change_problem("/tmp/anybody/can/create/this") == "every user can change the directory /tmp"
-    assert (replace_problem(str(home)), change_problem(str(home))) == ("", f"user nobody can change {home}")
+        assert writable_file_problem(str(path)) == f"user nobody can change the directory {home}"
+    assert writable_file_problem("/tmp/anybody/can/create/this") == "every user can change the directory /tmp"
+    assert (replaceable_path_problem(str(home)), writable_file_problem(str(home))) == (
+        "",
+        f"user nobody can change {home}",
+    )
     shutil.chown(safe, group="nogroup")
     safe.chmod(0o775)
-    assert change_problem(str(safe)) == f"the members of group 65534 can change {safe}"
+    assert writable_file_problem(str(safe)) == f"the members of group 65534 can change {safe}"
 
 
 @pytest.mark.root
@@ -176,7 +184,7 @@ def test_wrapper_does_not_hide_the_code_of_a_user(home: Path, command: str) -> N
     def problem(directory: Path) -> str:
         (script := home.parent / "safe/script").write_text(f"#!/usr/bin/env {directory}/run\n")
         words = command.replace("DIR", str(directory)).replace("SCRIPT", str(script))
-        return command_problem(shlex.split(f"/usr/bin/{words}"))
+        return writable_code_problem(shlex.split(f"/usr/bin/{words}"))
 
     assert "user nobody can change" in problem(home / "bin")
     assert problem(home.parent / "safe") == ""

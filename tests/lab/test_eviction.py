@@ -101,7 +101,7 @@ def opens_database(lab: Lab, number: int, certificate: Path, key: Path) -> list[
 def sign_as(lab: Lab, number: int, directory: Path) -> tuple[Path, Path]:
     """Sign a certificate for node 1 with the authority on a machine; return the certificate and its key."""
     place = root(lab, number) / "var/lib/quorate/pki"
-    authority, made = pki.load_ca(place, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.generate_key()
+    authority, made = pki.load_ca(place, key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE), pki.generate_key()
     files = directory / "forged.pem", directory / "forged.key"
     files[0].write_bytes(pki.issue_node_certificate(authority, pki.create_csr(made, "node1"), "node1", ["127.0.0.1"]))
     files[1].write_bytes(made)

@@ -15,7 +15,7 @@ from real_nodes.process_watch import can_run
 from real_nodes.silences import frozen_by_a_silence, listed, open_connection, processes, program_group, until_suspended
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-from quorate.files.cgroups import cgroup_directory_of, freeze
+from quorate.files.cgroups import cgroup_directory_of, set_frozen
 from quorate.lab.backends import processes_by_role
 from quorate.lab.scenario import GROUP, PROGRAM, group_processes
 from quorate.node.etcd.member_health import election_ms_of
@@ -85,7 +85,7 @@ def test_node_kills_a_frozen_group_at_its_limit_and_everything_that_somebody_tha
         assert server(cluster) == kept
         hosts = cgroup_directory_of(kept)
         assert hosts is not None
-        freeze(hosts.parent, frozen=False)
+        set_frozen(hosts.parent, frozen=False)
         cluster.until_ended(PREFERRED_NODE)
 
 

@@ -67,7 +67,7 @@ async def start_alone(primary: ReplicatedDisk) -> None:
 
 def test_states_of_the_kernel_are_read() -> None:
     frozen, ended, in_sync = (drbd.parse_status(STATES, minor) for minor in (0, 10, 11))
-    assert frozen == drbd.Status(
+    assert frozen == drbd.DrbdStatus(
         connection="WFConnection",
         is_primary=True,
         disk="UpToDate",
@@ -235,12 +235,12 @@ def test_handler_lets_a_primary_go_on_only_with_the_mark_and_notes_a_failed_disk
     assert handle("fence-peer", drbd.resource_name(3)) == 1
     assert handle("before-resync-source", marks.name) == 0
 
-    (marks / drbd.ALONE).touch()
+    (marks / drbd.STANDALONE_ALLOWED_MARKER).touch()
     assert handle("fence-peer", drbd.resource_name(3)) == 7
     handle("local-io-error", marks.name)
     assert (marks / kernel_device.STATE_LINK).read_text() == "a position", "it has the only copy"
 
-    (marks / drbd.ALONE).unlink()
+    (marks / drbd.STANDALONE_ALLOWED_MARKER).unlink()
     handle("local-io-error", marks.name)
     assert ((marks / kernel_device.STATE_LINK).read_text(), (marks / kernel_device.FAILED).exists()) == ("", True)
 
@@ -272,10 +272,10 @@ def test_device_whose_disk_hangs_has_ended_only_if_the_disk_is_noted_as_failed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """DRBD stays in the state Failed for as long as a request hangs."""
-    monkeypatch.setattr(drbd, "MARKERS", tmp_path)
-    monkeypatch.setattr(drbd, "STATES", tmp_path / "states")
-    drbd.STATES.write_text(STATES.replace("Diskless", "Failed"))
+    monkeypatch.setattr(drbd, "MARKER_ROOT", tmp_path)
+    monkeypatch.setattr(drbd, "PROC_DRBD", tmp_path / "states")
+    drbd.PROC_DRBD.write_text(STATES.replace("Diskless", "Failed"))
     assert not drbd.is_stopped(10)
     drbd.marker_directory(10).mkdir()
-    (drbd.marker_directory(10) / drbd.FAILED).touch()
+    (drbd.marker_directory(10) / drbd.DISK_FAILED_MARKER).touch()
     assert drbd.is_stopped(10)

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
-from quorate.files.path_rights import RUN_REMEDY, command_problem
+from quorate.files.path_rights import UNSAFE_PROGRAM_HINT, writable_code_problem
 from quorate.model.base import encode
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.security.secret_mask import SecretMask, complete_lines
@@ -160,8 +160,8 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
         account = pwd.getpwnam(receiver.user)
     except KeyError:
         return f"this node has no user {receiver.user}"
-    if account.pw_uid == 0 and (reason := await in_thread(command_problem, (receiver.target,))):
-        return f"{receiver.target} must not run as root, because {reason}; {RUN_REMEDY}"
+    if account.pw_uid == 0 and (reason := await in_thread(writable_code_problem, (receiver.target,))):
+        return f"{receiver.target} must not run as root, because {reason}; {UNSAFE_PROGRAM_HINT}"
     try:
         ended = await ChildProgram(
             (receiver.target,),

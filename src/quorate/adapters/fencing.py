@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.files.path_rights import command_problem
+from quorate.files.path_rights import writable_code_problem
 from quorate.model.cluster.fencing import RESERVED, is_agent
 from quorate.model.security.secret_mask import SecretMask, complete_lines
 from quorate.model.security.secret_rule import secret_parts
@@ -48,7 +48,7 @@ class FenceAgentRunner:
         if not is_agent(agent):  # the name comes from the store, and this process is root
             return AgentResult(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
         program = self._directory / agent
-        if reason := command_problem((str(program),)):
+        if reason := writable_code_problem((str(program),)):
             return AgentResult(None, f"{program} must not run as root, because {reason}")
         lines = "".join(f"{name}={_quote(value)}\n" for name, value in inputs.items())
         try:

@@ -53,18 +53,18 @@ def take_down_drbd_device(minor: int) -> None:
     """
     name, marks = drbd.resource_name(minor), drbd.marker_directory(minor)
     if (status := drbd.read_status(minor)) is None:
-        if drbd.STATES.exists():
+        if drbd.PROC_DRBD.exists():
             _drbdsetup("down", name)  # waits for an attach that was cancelled midway
         return
     if status.has_disk:
-        (marks / drbd.ENDED).touch()
+        (marks / drbd.DETACHED_MARKER).touch()
     if not status.is_standalone:
         refusal = _drbdsetup(*drbd.disconnect_arguments(minor))
         if (now := drbd.read_status(minor)) is not None and not now.is_standalone:
             raise OSError(errno.EBUSY, f"/dev/drbd{minor} is still connected: {refusal}")
     if status.is_primary and _drbdsetup("secondary", str(minor)):
         _drbdsetup("suspend-io", str(minor))  # no write begins after the search for users
-        _kill_users(os.makedev(drbd.MAJOR, minor))
+        _kill_users(os.makedev(drbd.DRBD_MAJOR, minor))
         _wait_until_idle(minor)
         _drbdsetup("detach", str(minor), "--force")
         # With a disk that is still there, the waiting writes would succeed.
@@ -73,7 +73,9 @@ def take_down_drbd_device(minor: int) -> None:
             _wait_until_idle(minor)
         problem = "it still has its disk"
     else:
-        problem = "its disk hangs" if drbd.is_abandoned(minor, status) else _drbdsetup("down", name)  # that would wait
+        problem = (
+            "its disk hangs" if drbd.is_stuck_on_failed_disk(minor, status) else _drbdsetup("down", name)
+        )  # that would wait
     if not drbd.is_stopped(minor):
         raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be stopped: {problem}")
 
@@ -82,7 +84,7 @@ def _drbdsetup(*arguments: str) -> str:
     """Run drbdsetup. Return its error message, or "" on success."""
     with os.fdopen(os.memfd_create("drbdsetup"), "w+b") as output:
         outputs = [(os.POSIX_SPAWN_DUP2, output.fileno(), number) for number in (1, 2)]
-        pid = os.posix_spawn(drbd.SETUP, (drbd.SETUP, *arguments), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
+        pid = os.posix_spawn(drbd.DRBDSETUP, (drbd.DRBDSETUP, *arguments), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
         with os.fdopen(os.pidfd_open(pid), "rb") as handle, selectors.DefaultSelector() as end:
             end.register(handle, selectors.EVENT_READ)
             if not end.select(DRBDSETUP_TIMEOUT_S):

@@ -12,8 +12,8 @@ import os
 from pathlib import Path
 from typing import Final
 
-ROOT: Final = Path("/sys/fs/cgroup")
-SANDBOX_PREFIX: Final = "sandbox-"
+CGROUP_ROOT: Final = Path("/sys/fs/cgroup")
+SANDBOX_CGROUP_PREFIX: Final = "sandbox-"
 """The name prefix of a cgroup that holds all processes of one resource."""
 _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 """Errnos that mean that the cgroup was removed before or during the access."""
@@ -22,8 +22,8 @@ _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 @functools.cache
 def unified_root() -> Path:
     """Return the cgroup v2 mount point, which is `unified` in the hybrid layout."""
-    beside = ROOT / "unified"
-    return beside if (beside / "cgroup.procs").exists() else ROOT
+    beside = CGROUP_ROOT / "unified"
+    return beside if (beside / "cgroup.procs").exists() else CGROUP_ROOT
 
 
 def cgroup_directory(cgroup: str) -> Path:
@@ -54,7 +54,7 @@ def processes_in(directory: Path) -> list[int]:
     return found
 
 
-def freeze(directory: Path, *, frozen: bool) -> bool:
+def set_frozen(directory: Path, *, frozen: bool) -> bool:
     """Request a freeze or thaw of a cgroup. Return False if it does not exist. Raises OSError."""
     return _write(directory / "cgroup.freeze", str(int(frozen)))
 

@@ -18,10 +18,12 @@ from typing import Final
 
 from quorate.files.paths import read_head
 
-SHELL: Final = re.compile(r"(ba|da|k|z)?sh")
-INTERPRETER: Final = re.compile(rf"{SHELL.pattern}|(python|pypy|perl|php|ruby|lua|tclsh)[0-9.]*|node(js)?|java")
+SHELL_PATTERN: Final = re.compile(r"(ba|da|k|z)?sh")
+INTERPRETER_PATTERN: Final = re.compile(
+    rf"{SHELL_PATTERN.pattern}|(python|pypy|perl|php|ruby|lua|tclsh)[0-9.]*|node(js)?|java"
+)
 """The names of programs that execute the file in their first argument."""
-WRAPPERS: Final = {
+WRAPPER_PROGRAMS: Final = {
     "env": r"-i?u|--unset",
     "ionice": r"-t?c|--class",
     "numactl": r"-[iNCmp]|--(interleave|\w+bind|preferred)",
@@ -31,9 +33,9 @@ WRAPPERS: Final = {
     **dict.fromkeys(("choom", "chrt", "flock", "nice", "nohup", "prlimit", "setsid", "taskset"), ""),
 }
 """Programs that run their arguments as a command, each with a regex of its options that take a non-numeric value."""
-SHEBANG_BYTES: Final = 256
+MAX_SHEBANG_BYTES: Final = 256
 """Maximum length of a shebang line that the kernel reads."""
-MAX_DEPTH: Final = 12
+MAX_RECURSION_DEPTH: Final = 12
 """Recursion limit, for a script that is its own interpreter."""
 _NO_PROGRAM: Final = re.compile(r"-.*|\w+=.*|[0-9][\w.,-]*|exec|", re.DOTALL)
 """Arguments between a wrapper and its program: options, variable assignments and numbers."""
@@ -46,21 +48,21 @@ _EXPANDED: Final = re.compile(r"[$`]|^[~(<>{]")
 def read_shebang(program: Path) -> list[str]:
     """Return the interpreter and arguments in a script's shebang line, or [] for other files."""
     with contextlib.suppress(OSError):
-        line = os.fsdecode(read_head(str(program), SHEBANG_BYTES).partition(b"\n")[0])
+        line = os.fsdecode(read_head(str(program), MAX_SHEBANG_BYTES).partition(b"\n")[0])
         if line.startswith("#!"):
             return line[2:].split()
     return []
 
 
 @dataclass(frozen=True, slots=True)
-class CodeSearch:
+class ExecutedFileFinder:
     """Finds the files that a command executes, given its working directory `directory` and its PATH."""
 
     directory: Path
     search_path: str
     depth: int = 0
 
-    def with_path(self, assignment: str) -> CodeSearch:
+    def with_path(self, assignment: str) -> ExecutedFileFinder:
         """Return a copy of this finder whose PATH reflects a shell assignment such as `PATH=$PATH:/opt/bin`."""
         directories = assignment.removeprefix("PATH=").replace("${PATH}", "$PATH")
         return replace(self, search_path=directories.replace("$PATH", self.search_path, 1))
@@ -69,13 +71,13 @@ class CodeSearch:
         """Yield each file that a command may execute, whether or not it exists. `arguments[0]` must be a path."""
         program, inner = self.directory / arguments[0], replace(self, depth=self.depth + 1)
         yield program
-        if self.depth >= MAX_DEPTH:
+        if self.depth >= MAX_RECURSION_DEPTH:
             return
         if interpreter := read_shebang(program):
             yield from inner.follow_command(interpreter)
-        if program.name in WRAPPERS:
+        if program.name in WRAPPER_PROGRAMS:
             yield from inner.follow_wrapper(arguments[1:], program.name)
-        elif INTERPRETER.fullmatch(program.name):
+        elif INTERPRETER_PATTERN.fullmatch(program.name):
             yield from inner.follow_interpreter(arguments[1:], program.name)
 
     def follow_wrapper(self, arguments: Sequence[str], name: str = "") -> Iterator[Path]:
@@ -89,7 +91,7 @@ class CodeSearch:
                 search = replace(search, directory=search.directory / word.removeprefix("--chdir="))
             elif word.startswith("PATH="):
                 search = search.with_path(word)
-            elif _NO_PROGRAM.fullmatch(word) or (before and re.fullmatch(WRAPPERS.get(name, ""), before)):
+            elif _NO_PROGRAM.fullmatch(word) or (before and re.fullmatch(WRAPPER_PROGRAMS.get(name, ""), before)):
                 continue
             elif awaits_lock_file:
                 awaits_lock_file = False
@@ -114,7 +116,7 @@ class CodeSearch:
 
     def follow_interpreter(self, arguments: Sequence[str], name: str) -> Iterator[Path]:
         """Yield the script that an interpreter is given, or the files that the command of `sh -c` executes."""
-        is_shell = SHELL.fullmatch(name)
+        is_shell = SHELL_PATTERN.fullmatch(name)
         with_value = r"-[a-z]*[oO]" if is_shell else r"-[WX]" if name.startswith("py") else ""
         for before, word in itertools.pairwise(("", *arguments)):
             if word.startswith("-") or (before and re.fullmatch(with_value, before)):
@@ -132,7 +134,7 @@ class CodeSearch:
     def follow_shell_line(self, text: str) -> Iterator[Path]:
         """Yield the files that the first line of a shell script executes. Variables and loops are not evaluated."""
         search, line = self, text.strip().partition("\n")[0]
-        for _ in range(MAX_DEPTH):
+        for _ in range(MAX_RECURSION_DEPTH):
             line = _SUBSTITUTION.sub("$RESULT", line)
         with contextlib.suppress(ValueError):  # a quoted string continues on the next line
             for command in _SIMPLE_COMMAND.findall(line):

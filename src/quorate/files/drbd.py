@@ -11,16 +11,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-MAJOR: Final = 147
-SETUP: Final = "/sbin/drbdsetup"
-STATES: Final = Path("/proc/drbd")
-MARKERS: Final = Path("/run/quorate/drbd")
+DRBD_MAJOR: Final = 147
+DRBDSETUP: Final = "/sbin/drbdsetup"
+PROC_DRBD: Final = Path("/proc/drbd")
+MARKER_ROOT: Final = Path("/run/quorate/drbd")
 """Directory with a subdirectory of marker files per device. `resources/replicated_disk/handler` reads them."""
-ALONE: Final = "alone"
+STANDALONE_ALLOWED_MARKER: Final = "alone"
 """Marker that lets the primary continue if it loses its peer. Without it, writes are suspended."""
-ENDED: Final = "ended"
+DETACHED_MARKER: Final = "ended"
 """Marker that Quorate itself detached the disk, which therefore has not failed."""
-ADDRESSES: Final = "addresses"
+ADDRESSES_FILE: Final = "addresses"
 """File with the two addresses that identify the last connection to drbdsetup."""
 
 _WITHOUT_PEER: Final = frozenset(
@@ -29,11 +29,11 @@ _WITHOUT_PEER: Final = frozenset(
         *("TearDown", "WFConnection", "WFReportParams"),
     }
 )
-FAILED: Final = "failed"
+DISK_FAILED_MARKER: Final = "failed"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Status:
+class DrbdStatus:
     """The state of a device that is up, in the terms of drbdsetup(8)."""
 
     connection: str
@@ -70,14 +70,14 @@ class Status:
         )
 
 
-def parse_status(text: str, minor: int) -> Status | None:
+def parse_status(text: str, minor: int) -> DrbdStatus | None:
     """Parse a device's state from the text of /proc/drbd. Return None if the device is down."""
     found = re.search(
         rf"^ *{minor}: cs:(\w+) ro:(\w+)/\w+ ds:(\w+)/(\w+) . ([rs]).*\n.* lo:(-?\d+) .* oos:(\d+)", text, re.MULTILINE
     )
     if found is None:
         return None
-    return Status(
+    return DrbdStatus(
         connection=found[1],
         is_primary=found[2] == "Primary",
         disk=found[3],
@@ -88,10 +88,10 @@ def parse_status(text: str, minor: int) -> Status | None:
     )
 
 
-def read_status(minor: int) -> Status | None:
+def read_status(minor: int) -> DrbdStatus | None:
     """Return the state of a device of this node, or None if it is down. This does not wait for the disk."""
     try:
-        return parse_status(STATES.read_text(), minor)
+        return parse_status(PROC_DRBD.read_text(), minor)
     except FileNotFoundError:
         return None
 
@@ -101,25 +101,29 @@ def is_stopped(minor: int) -> bool:
     status = read_status(minor)
     if status is None:
         return True
-    return status.is_standalone and not status.is_frozen and (status.disk == "Diskless" or is_abandoned(minor, status))
+    return (
+        status.is_standalone
+        and not status.is_frozen
+        and (status.disk == "Diskless" or is_stuck_on_failed_disk(minor, status))
+    )
 
 
-def is_abandoned(minor: int, status: Status) -> bool:
+def is_stuck_on_failed_disk(minor: int, status: DrbdStatus) -> bool:
     """Return True if a DRBD backing disk is marked as failed, and stays attached only because I/O hangs on it.
 
     Those requests can change only this disk, whose data is never used again.
     """
-    return status.disk == "Failed" and (marker_directory(minor) / FAILED).exists()
+    return status.disk == "Failed" and (marker_directory(minor) / DISK_FAILED_MARKER).exists()
 
 
 def is_stopped_device(number: int) -> bool:
     """Return True if `number` (a dev_t) is a DRBD device that can neither write nor block a write."""
-    return os.major(number) == MAJOR and is_stopped(os.minor(number))
+    return os.major(number) == DRBD_MAJOR and is_stopped(os.minor(number))
 
 
 def marker_directory(minor: int) -> Path:
     """Return the directory of the flag files that a DRBD device's handler script reads, named `minor-N`."""
-    return MARKERS / f"minor-{minor}"
+    return MARKER_ROOT / f"minor-{minor}"
 
 
 def resource_name(minor: int) -> str:
@@ -132,4 +136,4 @@ def disconnect_arguments(minor: int) -> tuple[str, ...]:
 
     Without `--force`, both sides would agree that the standby is outdated, and the primary would continue alone.
     """
-    return ("disconnect", *(marker_directory(minor) / ADDRESSES).read_text().split(), "--force")
+    return ("disconnect", *(marker_directory(minor) / ADDRESSES_FILE).read_text().split(), "--force")

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Final
 
-NODE_CA, NODE_CA_KEY = "node-ca.pem", "node-ca.key"
-USER_CA, USER_CA_KEY = "user-ca.pem", "user-ca.key"
-NODE, NODE_KEY = "node.pem", "node.key"
-API, API_KEY = "api.pem", "api.key"
-HEARTBEAT_KEY: Final = "heartbeat.key"
+NODE_CA_CERT_FILE, NODE_CA_KEY_FILE = "node-ca.pem", "node-ca.key"
+USER_CA_CERT_FILE, USER_CA_KEY_FILE = "user-ca.pem", "user-ca.key"
+NODE_CERT_FILE, NODE_KEY_FILE = "node.pem", "node.key"
+API_CERT_FILE, API_KEY_FILE = "api.pem", "api.key"
+HEARTBEAT_KEY_FILE: Final = "heartbeat.key"
 HEARTBEAT_KEY_BYTES: Final = 32
-SECRETS_KEY: Final = "secrets.key"
+SECRETS_KEY_FILE: Final = "secrets.key"

@@ -22,7 +22,7 @@ _LISTEN_STATE: Final = "0A"
 _WORD_BYTES: Final = 4
 
 
-def listeners(port: int) -> dict[str, Address]:
+def listening_sockets(port: int) -> dict[str, Address]:
     """Return the address of each socket that listens on a port, by its name in /proc/PID/fd."""
     found = {}
     for table in ("tcp", "tcp6"):
@@ -45,7 +45,7 @@ def _address(host: str) -> Address:
 def listening_program(address: str, port: int) -> str:
     """Describe the process whose listening socket conflicts with this address and port, or return "" if none."""
     wanted = ipaddress.ip_address(address)
-    for name, found in sorted(listeners(port).items(), key=lambda entry: entry[1].version != wanted.version):
+    for name, found in sorted(listening_sockets(port).items(), key=lambda entry: entry[1].version != wanted.version):
         if found.is_unspecified or wanted.is_unspecified or found == wanted:
             return _owner(name) or "another program"
     return ""

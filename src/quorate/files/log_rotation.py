@@ -16,13 +16,13 @@ MAX_LOG_BYTES: Final = 16 << 20
 _PIECE_BYTES: Final = 1 << 20
 
 
-def rotated_log(path: Path) -> Path:
+def rotated_log_path(path: Path) -> Path:
     """Return the path of a log's rotated copy."""
     return path.with_suffix(".log.1")
 
 
 def limit_log_size(path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
-    """Copy a log to `rotated_log` and truncate it, if it exceeds `max_bytes`. Raises OSError."""
+    """Copy a log to `rotated_log_path` and truncate it, if it exceeds `max_bytes`. Raises OSError."""
     with path.open("r+b") as log:
         size = os.fstat(log.fileno()).st_size
         if size <= max_bytes:
@@ -37,4 +37,4 @@ def limit_log_size(path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
             while room > 0 and (piece := log.read(min(room, _PIECE_BYTES))):
                 room -= kept.write(piece)
         log.truncate(0)
-    new.replace(rotated_log(path))
+    new.replace(rotated_log_path(path))

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-MOUNTS: Final = Path("/proc/self/mountinfo")
-TAGS: Final = ("UUID=", "LABEL=")
+MOUNTINFO_PATH: Final = Path("/proc/self/mountinfo")
+SOURCE_TAG_PREFIXES: Final = ("UUID=", "LABEL=")
 """Prefixes of sources that identify a file system independently of its device."""
 
 
@@ -38,7 +38,7 @@ class Mount:
     """The mount's propagation peer group. Empty if it is not `shared`."""
 
 
-def mount_of(path: Path, mountinfo: Path = MOUNTS) -> Mount:
+def mount_of(path: Path, mountinfo: Path = MOUNTINFO_PATH) -> Mount:
     """Return the mount that contains `path`, the topmost one if mounts are stacked. Raises OSError."""
     wanted = path.resolve()
     found: Mount | None = None
@@ -51,7 +51,7 @@ def mount_of(path: Path, mountinfo: Path = MOUNTS) -> Mount:
     return found
 
 
-def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTS) -> list[Mount]:
+def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTINFO_PATH) -> list[Mount]:
     """Return all mounts of the block device with this canonical path and device number. Raises OSError.
 
     For btrfs, which has different device numbers, the mount source is resolved and compared with the path.
@@ -65,10 +65,10 @@ def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTS) -> list[M
 
 def is_network_source(device: str) -> bool:
     """Return True for the source of a network file system, such as server:/directory or //server/share."""
-    return not device.startswith(("/", *TAGS)) or device.startswith("//")
+    return not device.startswith(("/", *SOURCE_TAG_PREFIXES)) or device.startswith("//")
 
 
-def mounts_of_source(source: str, mountinfo: Path = MOUNTS) -> list[Mount]:
+def mounts_of_source(source: str, mountinfo: Path = MOUNTINFO_PATH) -> list[Mount]:
     """Return all mounts of the network file system with this source. Raises OSError."""
     return [mount for mount in all_mounts(mountinfo) if mount.source.rstrip("/") == source.rstrip("/")]
 
@@ -118,7 +118,7 @@ def _view_of(process: Path) -> tuple[int, str, str] | None:
         return None
 
 
-def mounts_are_shared(mountinfo: Path = MOUNTS) -> bool:
+def mounts_are_shared(mountinfo: Path = MOUNTINFO_PATH) -> bool:
     """Return True if the root mount is shared, so that unmounts propagate to derived mount namespaces.
 
     Only then may a child get its own mount namespace. With private mounts, that would keep a file system mounted after
@@ -127,7 +127,7 @@ def mounts_are_shared(mountinfo: Path = MOUNTS) -> bool:
     return next((mount.shared for mount in all_mounts(mountinfo) if mount.point == Path("/")), False)
 
 
-def all_mounts(mountinfo: Path = MOUNTS) -> Iterator[Mount]:
+def all_mounts(mountinfo: Path = MOUNTINFO_PATH) -> Iterator[Mount]:
     """Return every mount of this process's mount namespace. Raises OSError."""
     for line in os.fsdecode(mountinfo.read_bytes()).split("\n")[:-1]:
         left, _, right = line.partition(" - ")

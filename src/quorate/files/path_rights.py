@@ -16,15 +16,15 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.files.command_code import CodeSearch, read_shebang
+from quorate.files.command_code import ExecutedFileFinder, read_shebang
 from quorate.files.paths import UnsafePath, locate_file, other_writers
 
-RUN_REMEDY: Final = "let only root change it, or run the program as another user"
+UNSAFE_PROGRAM_HINT: Final = "let only root change it, or run the program as another user"
 _USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 _BETWEEN_PATHS: Final = re.compile(r"""[\s=:,;&|<>()"'`]+""")
 
 
-def link_problem(path: str) -> str:
+def unsafe_symlink_problem(path: str) -> str:
     """Return an error message if a non-root user controls a symlink in this path, or "" if it is safe."""
     try:
         with locate_file(path):
@@ -33,27 +33,29 @@ def link_problem(path: str) -> str:
         return str(problem) if isinstance(problem, UnsafePath) else ""
 
 
-def replace_problem(path: str) -> str:
+def replaceable_path_problem(path: str) -> str:
     """Describe who besides root can replace a path through one of its parent directories, or return "" if nobody."""
     return _problem(path, with_content=False)
 
 
-def change_problem(path: str) -> str:
+def writable_file_problem(path: str) -> str:
     """Describe who besides root can modify or replace a file, or return "" if nobody can."""
     return _problem(path, with_content=True)
 
 
-def command_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
+def writable_code_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
     """Describe who besides root can modify the code that a command runs, or return "" if nobody can.
 
     The first argument is the program's path. `files.command_code` defines what is treated as code. `search_path` is the
     command's PATH, if it differs from the system's.
     """
-    code = CodeSearch(Path(working_directory), search_path or _USUAL_PATH).follow_command(arguments)
-    return next(filter(None, (change_problem(str(path)) for path in code)), "")
+    code = ExecutedFileFinder(Path(working_directory), search_path or _USUAL_PATH).follow_command(arguments)
+    return next(filter(None, (writable_file_problem(str(path)) for path in code)), "")
 
 
-def named_file_problem(arguments: Sequence[str], environment: Iterable[str], working_directory: str = "/") -> str:
+def writable_argument_problem(
+    arguments: Sequence[str], environment: Iterable[str], working_directory: str = "/"
+) -> str:
     """Describe who besides root can modify an existing path that a command mentions, or return "" if nobody can.
 
     Any token may name a file that the program loads, so all are checked: in the arguments, the shebang line, and the
@@ -65,7 +67,7 @@ def named_file_problem(arguments: Sequence[str], environment: Iterable[str], wor
         path = str(directory / word)
         # Unlike those of `Path`, these functions raise no error for a word that is too long for a name.
         is_named = os.path.isfile(path) or ("/" in word and os.path.isdir(path))  # noqa: PTH112, PTH113
-        if is_named and (problem := change_problem(path)):
+        if is_named and (problem := writable_file_problem(path)):
             return problem
     return ""
 

@@ -14,26 +14,26 @@ from typing import Final, assert_never
 
 from quorate.files.mounts import is_network_source
 from quorate.files.path_rights import (
-    RUN_REMEDY,
-    change_problem,
-    command_problem,
-    link_problem,
-    named_file_problem,
-    replace_problem,
+    UNSAFE_PROGRAM_HINT,
+    replaceable_path_problem,
+    unsafe_symlink_problem,
+    writable_argument_problem,
+    writable_code_problem,
+    writable_file_problem,
 )
 from quorate.model.resources.node_check import PATH_SAFE, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
-CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
+USES_CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
 """Uses that the resource host checks before it calls a type. The code that opens or executes a path checks the
 others."""
-REFUSED: Final = CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
+USES_REJECTED_IF_UNSAFE: Final = USES_CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
 """Uses for which a failed check means that the path is rejected, or that root could run a user's code."""
-CHANGE_TIMEOUT_S: Final = 2.0
+PATH_CHECK_TIMEOUT_S: Final = 2.0
 """Seconds that a configuration change waits for a disk."""
-REMEDY: Final = "let only root change it, or use another path"
+UNSAFE_PATH_HINT: Final = "let only root change it, or use another path"
 
 
 def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]) -> Iterator[NodeCheck]:
@@ -47,7 +47,7 @@ def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, 
             )
 
 
-async def path_refusal(
+async def unsafe_path_error(
     definitions: Iterable[PropertyDefinition],
     values: Mapping[str, PropertyValue],
     uses: frozenset[PathUse],
@@ -77,11 +77,11 @@ def _problems(
             is_command = definition.form is PropertyForm.COMMAND_LINE
             return (_program_problem(shlex.split(text) if is_command else [text], values) for text in paths)
         case PathUse.ROOT_OBEYS | PathUse.USER_ONLY:
-            return (one and f"{one}; {REMEDY}" for one in map(change_problem, paths))
+            return (one and f"{one}; {UNSAFE_PATH_HINT}" for one in map(writable_file_problem, paths))
         case PathUse.ROOT_PASSES_ON | PathUse.ROOT_MOUNTS_ON:
-            return (one and f"{one}; {REMEDY}" for one in map(replace_problem, paths))
+            return (one and f"{one}; {UNSAFE_PATH_HINT}" for one in map(replaceable_path_problem, paths))
         case PathUse.ROOT_OPENS:
-            return map(link_problem, paths)
+            return map(unsafe_symlink_problem, paths)
         case _ as unreachable:
             assert_never(unreachable)
 
@@ -91,10 +91,13 @@ def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) ->
     variables = list(map(str, environment)) if isinstance(environment, list) else []
     search_path = next((one.removeprefix("PATH=") for one in variables if one.startswith("PATH=")), "")
     arguments = (shutil.which(command[0]) or command[0], *command[1:])
-    if problem := command_problem(arguments, directory, search_path):
-        return f"{problem}, so root will not start the program; {RUN_REMEDY}"
-    problem = named_file_problem(arguments, variables, directory)
-    return problem and f"{problem}, and can become root if the program takes code or settings from there; {RUN_REMEDY}"
+    if problem := writable_code_problem(arguments, directory, search_path):
+        return f"{problem}, so root will not start the program; {UNSAFE_PROGRAM_HINT}"
+    problem = writable_argument_problem(arguments, variables, directory)
+    return (
+        problem
+        and f"{problem}, and can become root if the program takes code or settings from there; {UNSAFE_PROGRAM_HINT}"
+    )
 
 
 def _paths(definition: PropertyDefinition, values: Mapping[str, PropertyValue]) -> list[str]:

@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-MAX_LINKS: Final = 40
+MAX_SYMLINKS: Final = 40
 """Maximum number of symlinks followed in one path, as in the kernel."""
 _DIRECTORY: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _OWN_CODE: Final = os.stat(__file__)  # noqa: PTH116 - see above
@@ -235,7 +235,7 @@ class _Walk:
                 "other users can write to; such links are not followed. Give the path to which the link "
                 "points"
             )
-        if self._links > MAX_LINKS:
+        if self._links > MAX_SYMLINKS:
             raise UnsafePath(f"{self._path}: too many symbolic links")
         target = os.readlink(name, dir_fd=self.directory)
         self._remaining += _parts(target)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from quorate.files.cgroups import SANDBOX_PREFIX, cgroup_of
+from quorate.files.cgroups import SANDBOX_CGROUP_PREFIX, cgroup_of
 
 _EXITING: Final = 4
 _KERNEL_THREAD: Final = 0x200000
@@ -90,7 +90,11 @@ def is_managed(process: Process, sentinel: int) -> bool | None:
     except OSError:
         return None
     unit = next((one for one in (own, *own.parents) if one.suffix == ".service"), None)
-    if unit is not None and group.is_relative_to(unit) and any(one.startswith(SANDBOX_PREFIX) for one in group.parts):
+    if (
+        unit is not None
+        and group.is_relative_to(unit)
+        and any(one.startswith(SANDBOX_CGROUP_PREFIX) for one in group.parts)
+    ):
         return True
     while process.parent not in {0, sentinel}:
         if (parent := read_process(process.parent)) is None:

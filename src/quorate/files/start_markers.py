@@ -6,18 +6,18 @@ import contextlib
 from pathlib import Path
 from typing import Final
 
-SUFFIX: Final = ".json"
+START_MARKER_SUFFIX: Final = ".json"
 
 
-def marker_path(marks: Path, resource_id: str) -> Path:
+def volatile_marker_path(marks: Path, resource_id: str) -> Path:
     """Return the path of the volatile file that records a resource's start. It needs no disk space."""
     return marks / f"{resource_id}.started"
 
 
-def noted_resources(directory: Path) -> list[str]:
+def resources_with_start_marker(directory: Path) -> list[str]:
     """Return the IDs of the resources whose start on this node is recorded in `directory`, newest first."""
     found: dict[str, int] = {}
-    for path in directory.glob(f"*{SUFFIX}"):
+    for path in directory.glob(f"*{START_MARKER_SUFFIX}"):
         with contextlib.suppress(OSError):
-            found[path.name.removesuffix(SUFFIX)] = path.stat().st_mtime_ns
+            found[path.name.removesuffix(START_MARKER_SUFFIX)] = path.stat().st_mtime_ns
     return sorted(found, key=found.__getitem__, reverse=True)

@@ -24,10 +24,10 @@ from quorate.files.paths import create_directory, locate_file, write_file
 from quorate.runtime.process_setup import tool_environment
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-PERMISSIONS: Final = Path("/run/quorate/may-run")
-STOP_LISTS: Final = Path("/run/quorate/must-stop")
+PERMISSION_DIRECTORY: Final = Path("/run/quorate/may-run")
+STOP_LIST_DIRECTORY: Final = Path("/run/quorate/must-stop")
 UNIT_DIRECTORY: Final = Path("/etc/systemd/system")
-BLOCK_FILE: Final = "~former-cluster.conf"
+BLOCKING_DROP_IN_NAME: Final = "~former-cluster.conf"
 """The drop-in that keeps a unit from starting after this machine has left its cluster."""
 
 _CONDITION_TEXT: Final = """\
@@ -64,7 +64,7 @@ def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
         wanted |= {UNIT_DIRECTORY / f"{name}.d" / f"~quorate.{unit}.conf": text for name in names if name != unit}
         wanted[UNIT_DIRECTORY / f"{unit}.d" / "~quorate.conf"] = text + _UNIT_TEXT
     written = [path for path, text in wanted.items() if _write(path, text)]
-    unused = {*_drop_ins(), *(path.with_name(BLOCK_FILE) for path in wanted)} - wanted.keys()
+    unused = {*_drop_ins(), *(path.with_name(BLOCKING_DROP_IN_NAME) for path in wanted)} - wanted.keys()
     return bool([path for path in unused if _delete(path)] or written)
 
 
@@ -75,7 +75,7 @@ def block_units() -> None:
     """
     files = _drop_ins()
     for path in files:
-        _write(block := path.with_name(BLOCK_FILE), _BLOCK_TEXT.format(path=block))
+        _write(block := path.with_name(BLOCKING_DROP_IN_NAME), _BLOCK_TEXT.format(path=block))
         path.unlink()
     if files:
         with contextlib.suppress(subprocess.TimeoutExpired):  # the next boot reads the files in any case
@@ -90,7 +90,10 @@ def block_units() -> None:
 
 def blocked_units() -> dict[str, Path]:
     """Return the systemd units that were blocked when this machine left a cluster, each with its drop-in."""
-    return {path.parent.name.removesuffix(".d"): path for path in sorted(UNIT_DIRECTORY.glob(f"*.d/{BLOCK_FILE}"))}
+    return {
+        path.parent.name.removesuffix(".d"): path
+        for path in sorted(UNIT_DIRECTORY.glob(f"*.d/{BLOCKING_DROP_IN_NAME}"))
+    }
 
 
 def _drop_ins() -> list[Path]:
@@ -120,12 +123,12 @@ def _delete(path: Path) -> bool:
 
 def stop_list_path(unit: str) -> Path:
     """Return the path of the file that lists the units to stop with `unit`. It exists until their stop succeeds."""
-    return STOP_LISTS / unit
+    return STOP_LIST_DIRECTORY / unit
 
 
 def write_stop_list(unit: str, members: Iterable[str]) -> None:
     """Record the units that must be stopped, in this order, to stop the unit completely. Raises OSError."""
-    STOP_LISTS.mkdir(mode=0o755, parents=True, exist_ok=True)
+    STOP_LIST_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
     # The sentinel locks this file while it stops the unit. A user who could read it could take that lock first.
     with locate_file(str(stop_list_path(unit))) as location:
         write_file(location.directory, location.name, " ".join(members).encode(), 0o600, durable=False)
@@ -133,12 +136,12 @@ def write_stop_list(unit: str, members: Iterable[str]) -> None:
 
 def permission_path(unit: str) -> Path:
     """Return the path of the file without which systemd refuses to start the unit (ConditionPathExists)."""
-    return PERMISSIONS / unit
+    return PERMISSION_DIRECTORY / unit
 
 
 def allow_start(unit: str, cgroup: str) -> None:
     """Allow systemd to start the unit. Raises OSError."""
-    PERMISSIONS.mkdir(mode=0o755, parents=True, exist_ok=True)
+    PERMISSION_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
     permission_path(unit).write_text(cgroup)
 
 

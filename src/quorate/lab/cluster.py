@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from quorate.files.lab_isolation import MARKER
+from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER
 from quorate.files.paths import UnsafePath, locate_file
 from quorate.lab import backends, qemu
 from quorate.lab.backends import ROLES, Backend, Partition, error_text
@@ -82,7 +82,9 @@ class Lab:
     @property
     def has_weak_isolation(self) -> bool:
         """True if the lab's nodes run resources without PID namespaces, so a program could outlive its node."""
-        return any((self.directory / machine.name / MARKER).exists() for machine in self.plan.node_machines)
+        return any(
+            (self.directory / machine.name / WEAK_ISOLATION_MARKER).exists() for machine in self.plan.node_machines
+        )
 
     @staticmethod
     def find(name: str) -> Lab:

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process.proc import children_of
-from quorate.files.lab_isolation import MARKER
+from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER
 from quorate.lab.backends import Partition, SharedKernelBackend, base_environment, is_stopped, kill, send_signal, stop
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.plan import BLOCK_ENVIRONMENT, MACHINE_ENVIRONMENT, LabError, Machine
@@ -75,7 +75,7 @@ class Loopback(SharedKernelBackend):
         del bare
         (self._directory / machine.name / "root").mkdir(parents=True, exist_ok=True)
         if not can_isolate_programs():
-            (self._directory / machine.name / MARKER).touch()
+            (self._directory / machine.name / WEAK_ISOLATION_MARKER).touch()
         self._power_marker(machine).touch()
 
     def power_off(self, machine: Machine) -> None:

@@ -10,7 +10,7 @@ import contextlib
 import os
 from typing import Final
 
-from quorate.files.command_code import INTERPRETER, WRAPPERS
+from quorate.files.command_code import INTERPRETER_PATTERN, WRAPPER_PROGRAMS
 from quorate.files.listening import process_ids
 from quorate.files.processes import Process, is_managed, read_process
 from quorate.model.text.formatting import printable_text
@@ -79,7 +79,7 @@ def _command(process: Process) -> tuple[str, ...]:
     Return () for others: a daemon is still the same one with different arguments, as after `haproxy -sf`.
     """
     with contextlib.suppress(OSError):
-        if INTERPRETER.fullmatch(name := process.executable()) or name in {*WRAPPERS, *TOOLS}:
+        if INTERPRETER_PATTERN.fullmatch(name := process.executable()) or name in {*WRAPPER_PROGRAMS, *TOOLS}:
             program, *arguments = process.arguments()
             return program.rpartition("/")[2].strip(), *filter(None, arguments)
     return ()

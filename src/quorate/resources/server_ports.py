@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Final
 
-from quorate.files.listening import Address, listeners, listening_program, open_files, process_ids
+from quorate.files.listening import Address, listening_program, listening_sockets, open_files, process_ids
 from quorate.model.resources.node_check import NodeCheck
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import Sandbox
@@ -116,7 +116,7 @@ class ServerPorts:
         return wanted in own or wanted.version in wildcards or (self._dual_stack and 6 in wildcards)
 
     def _listeners(self, sandbox: Sandbox, port: int) -> tuple[set[Address], set[Address]]:
-        found = listeners(port)
+        found = listening_sockets(port)
         for pid in filter(sandbox.contains, process_ids() if found.keys() - self._own else ()):
             self._own |= found.keys() & open_files(pid)
             if found.keys() <= self._own:

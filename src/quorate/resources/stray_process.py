@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.files.command_code import INTERPRETER
+from quorate.files.command_code import INTERPRETER_PATTERN
 from quorate.model.text.formatting import printable_text
 from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -93,7 +93,7 @@ def _runs(pid: int, argv: list[str], arguments: Sequence[str]) -> bool:
         return argv[0] == program or _is_same(f"/proc/{pid}/exe", program_path)
     if not any(argv[at] in {program, program_path} and argv[at + 1 :] == rest for at in (1, 2) if at < len(argv)):
         return False
-    return bool(INTERPRETER.fullmatch(_name(argv[0]))) or _was_started_as(pid, _name(program))
+    return bool(INTERPRETER_PATTERN.fullmatch(_name(argv[0]))) or _was_started_as(pid, _name(program))
 
 
 def _was_started_as(pid: int, name: str) -> bool:

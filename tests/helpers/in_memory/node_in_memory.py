@@ -291,7 +291,7 @@ def make_pki(file_paths: FilePaths, node: int = 1) -> pki.CertificateAndKey:
     request = pki.create_csr(key, f"node{node}").decode()
     credentials = issue_credentials(initial_keys(generate_keys("test", 1)), request, node_spec(node))
     pki.write_pem_files(file_paths.pki, node_files(credentials, key))
-    return pki.load_ca(file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
+    return pki.load_ca(file_paths.pki, key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE)
 
 
 @contextlib.asynccontextmanager
@@ -299,7 +299,7 @@ async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]
     """Return a node whose replica follows its database."""
     file_paths = FilePaths(root)
     make_pki(file_paths)
-    certificate = ssl.PEM_cert_to_DER_cert((file_paths.pki / key_names.NODE).read_text())
+    certificate = ssl.PEM_cert_to_DER_cert((file_paths.pki / key_names.NODE_CERT_FILE).read_text())
     world = NodeInMemory(CertificateSigner(file_paths), public_key=parse_certificate(certificate).key_hash)
     replica_task = asyncio.create_task(world.follow())
     try:

@@ -43,7 +43,7 @@ class Rest:
     def remote(self, role: str | None) -> httpx2.AsyncClient:
         """Return a client with a certificate of that role, or without a certificate if the role is None."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.load_verify_locations(self.pki / key_names.NODE_CA)
+        context.load_verify_locations(self.pki / key_names.NODE_CA_CERT_FILE)
         if role is not None:
             context.load_cert_chain(self.root / role / "client.pem", self.root / role / "client.key")
         url = f"https://127.0.0.1:{self.port}"

@@ -16,7 +16,7 @@ def test_all_missing_and_damaged_keys_are_named_together(tmp_path: Path) -> None
     create_cluster(file_paths, SetupOptions(name="alpha", node_name="node1", networks=networks, check_addresses=False))
     identity = load_identity(file_paths)
     assert identity is not None
-    replica, authority = load_saved_cluster(file_paths, identity), file_paths.pki / key_names.NODE_CA
+    replica, authority = load_saved_cluster(file_paths, identity), file_paths.pki / key_names.NODE_CA_CERT_FILE
     assert check_files(file_paths, identity, replica) == ()
     file_paths.heartbeat_key.unlink()
     file_paths.secret_keys.write_text("rubbish")

@@ -39,12 +39,12 @@ def understands(directory: Path, server: NodeKeys, client: NodeKeys) -> bool:
     for number, held in ((1, server), (2, client)):
         place = directory / str(number)
         place.mkdir(exist_ok=True)
-        (place / key_names.NODE_KEY).write_bytes((directory / key_names.NODE_KEY).read_bytes())
+        (place / key_names.NODE_KEY_FILE).write_bytes((directory / key_names.NODE_KEY_FILE).read_bytes())
         key_files.write_keys(place, held, node_spec(number))
     contexts = [ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), ssl.create_default_context()]
     for context, place in zip(contexts, (directory / "1", directory / "2"), strict=True):
-        context.load_verify_locations(place / key_names.NODE_CA)
-        context.load_cert_chain(place / key_names.NODE, place / key_names.NODE_KEY)
+        context.load_verify_locations(place / key_names.NODE_CA_CERT_FILE)
+        context.load_cert_chain(place / key_names.NODE_CERT_FILE, place / key_names.NODE_KEY_FILE)
         context.verify_mode = ssl.CERT_REQUIRED
     return shakes_hands(*contexts)
 
@@ -110,7 +110,7 @@ def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash
         before, after = list(key_files.key_files(earlier).items()), list(key_files.key_files(later).items())
         for count in range(len(after) + 1):
             write_files(directory, before, after[:count])
-            signs = pki.load_ca(directory, key_names.USER_CA, key_names.USER_CA_KEY)
+            signs = pki.load_ca(directory, key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE)
             issued[signs] = issued.get(signs) or pki.issue_user_certificate(signs, request, "ann", 4_000_000_000)
         for held in (before, after):
             write_files(directory, held)
@@ -143,12 +143,12 @@ def test_api_accepts_the_old_certificate_of_a_node_that_was_off(directory: Path)
     """The node uses its old certificate to ask for the new keys. The database shows which node has the key."""
     old, *_, new = states(directory)
     key_files.write_keys(directory, old, node_spec(1))
-    certificate = (directory / key_names.NODE).read_bytes()
+    certificate = (directory / key_names.NODE_CERT_FILE).read_bytes()
     (directory / "client.pem").write_bytes(certificate)
     key_files.write_keys(directory, new, node_spec(1))
-    server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(directory / key_names.USER_CA))
-    server.load_cert_chain(directory / key_names.API, directory / key_names.API_KEY)
+    server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(directory / key_names.USER_CA_CERT_FILE))
+    server.load_cert_chain(directory / key_names.API_CERT_FILE, directory / key_names.API_KEY_FILE)
     server.verify_mode = ssl.CERT_REQUIRED
-    client = ssl.create_default_context(cafile=str(directory / key_names.NODE_CA))
-    client.load_cert_chain(directory / "client.pem", directory / key_names.NODE_KEY)
+    client = ssl.create_default_context(cafile=str(directory / key_names.NODE_CA_CERT_FILE))
+    client.load_cert_chain(directory / "client.pem", directory / key_names.NODE_KEY_FILE)
     assert shakes_hands(server, client)

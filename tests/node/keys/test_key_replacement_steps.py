@@ -256,7 +256,10 @@ async def test_both_authorities_are_replaced_even_if_every_service_crashes_after
     """An evicted machine still has the old keys of both authorities."""
     stolen = [
         pki.load_ca(nodes.directories[3], *files)
-        for files in ((key_names.NODE_CA, key_names.NODE_CA_KEY), (key_names.USER_CA, key_names.USER_CA_KEY))
+        for files in (
+            (key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE),
+            (key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE),
+        )
     ]
     nodes.crashes = set()
     await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
@@ -265,8 +268,8 @@ async def test_both_authorities_are_replaced_even_if_every_service_crashes_after
         (node, KeyStatus(number=2, step=step)) for node in nodes.directories for step in ("accept", "send", "refuse")
     }
     for directory in nodes.directories.values():
-        (accepted,) = split_pem_bundle((directory / key_names.NODE_CA).read_text())
-        users = pki.load_ca(directory, key_names.USER_CA, key_names.USER_CA_KEY)
+        (accepted,) = split_pem_bundle((directory / key_names.NODE_CA_CERT_FILE).read_text())
+        users = pki.load_ca(directory, key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE)
         assert not {accepted, users.certificate.decode()} & {one.certificate.decode() for one in stolen}
-        assert users == pki.load_ca(nodes.directories[1], key_names.USER_CA, key_names.USER_CA_KEY)
+        assert users == pki.load_ca(nodes.directories[1], key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE)
         assert users.key != stolen[1].key

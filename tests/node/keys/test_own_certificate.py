@@ -48,16 +48,19 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
     moved = replace(replica.nodes[0], addresses={"a": "10.77.1.44"})
     save_cluster(file_paths, replace(replica, nodes=(moved,)))
     assert renew_certificate(file_paths, always=False) == "it is not valid for 10.77.1.44"
-    renewed, key = (file_paths.pki / key_names.NODE).read_bytes(), (file_paths.pki / key_names.NODE_KEY).read_bytes()
+    renewed, key = (
+        (file_paths.pki / key_names.NODE_CERT_FILE).read_bytes(),
+        (file_paths.pki / key_names.NODE_KEY_FILE).read_bytes(),
+    )
     assert parse_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).is_valid_for("10.77.1.44")
     assert pki.certificate_matches_key(renewed, key), "the key by which others recognise the node stays"
-    assert (file_paths.pki / key_names.API).read_bytes().startswith(renewed)
+    assert (file_paths.pki / key_names.API_CERT_FILE).read_bytes().startswith(renewed)
     assert not renew_certificate(file_paths, always=False)
     assert renew_certificate(file_paths, always=True)
 
 
 def test_certificate_is_renewed_before_it_expires(file_paths: FilePaths) -> None:
-    certificate = file_paths.pki / key_names.NODE
+    certificate = file_paths.pki / key_names.NODE_CERT_FILE
     last = parse_certificate(ssl.PEM_cert_to_DER_cert(certificate.read_text())).expires_at
     assert not renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=RENEW_DAYS + 1))
     assert renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=10)) == "it expires in 10 days"
@@ -65,7 +68,7 @@ def test_certificate_is_renewed_before_it_expires(file_paths: FilePaths) -> None
 
 
 def test_clock_that_shows_a_time_before_the_certificate_is_named(file_paths: FilePaths) -> None:
-    certificate = file_paths.pki / key_names.NODE
+    certificate = file_paths.pki / key_names.NODE_CERT_FILE
     assert clock_problem(certificate, "node1", dt.datetime.now(dt.UTC)) is None
     problem = clock_problem(certificate, "node1", dt.datetime(2000, 1, 1, tzinfo=dt.UTC))
     assert problem is not None
@@ -80,22 +83,22 @@ async def test_node_renews_its_certificate_by_itself_or_says_why_it_cannot(
     replica = load_saved_cluster(file_paths, identity)
     moved = replace(replica.nodes[0], addresses={"a": "10.77.1.45"})
     renewal_task = CertificateRenewalTask(GivenContext(nodes=(moved,), root=file_paths.root), lambda: None)
-    (file_paths.pki / key_names.NODE_CA_KEY).rename(file_paths.pki / "away")
+    (file_paths.pki / key_names.NODE_CA_KEY_FILE).rename(file_paths.pki / "away")
     save_cluster(file_paths, replace(replica, nodes=(moved,)))
     await renewal_task.check()
     assert "on node1: quorate node renew-certificate" in str(renewal_task.problem)
-    (file_paths.pki / "away").rename(file_paths.pki / key_names.NODE_CA_KEY)
+    (file_paths.pki / "away").rename(file_paths.pki / key_names.NODE_CA_KEY_FILE)
     await renewal_task.check()
     assert logged(capsys) == ["the certificate of node1 was renewed: it is not valid for 10.77.1.45"]
     assert str(renewal_task.problem) == "None"
 
 
 def test_certificate_that_cannot_be_renewed_stays_as_it_is(file_paths: FilePaths) -> None:
-    before = (file_paths.pki / key_names.NODE).read_bytes()
-    (file_paths.pki / key_names.NODE_CA_KEY).unlink()
+    before = (file_paths.pki / key_names.NODE_CERT_FILE).read_bytes()
+    (file_paths.pki / key_names.NODE_CA_KEY_FILE).unlink()
     with pytest.raises(Refused, match="cannot be renewed"):
         renew_certificate(file_paths, always=True)
-    assert (file_paths.pki / key_names.NODE).read_bytes() == before
+    assert (file_paths.pki / key_names.NODE_CERT_FILE).read_bytes() == before
     with pytest.raises(Refused, match="not a node"):
         renew_certificate(FilePaths(file_paths.root / "elsewhere"), always=True)
 
@@ -107,7 +110,7 @@ async def test_running_node_shows_its_new_certificate(tmp_path: Path) -> None:
         try:
             before = await _shown(server.ports[0])
             authority = pki.CertificateAndKey(
-                paths.node_ca.read_bytes(), (FilePaths(tmp_path).pki / key_names.NODE_CA_KEY).read_bytes()
+                paths.node_ca.read_bytes(), (FilePaths(tmp_path).pki / key_names.NODE_CA_KEY_FILE).read_bytes()
             )
             renewed = pki.issue_node_certificate(
                 authority, pki.create_csr(paths.key.read_bytes(), "node1"), "node1", ["127.0.0.1"]
@@ -132,7 +135,7 @@ async def _shown(port: int) -> bytes:
 
 
 def test_command_renews_the_certificate_although_nothing_is_due(file_paths: FilePaths) -> None:
-    certificate, environment = file_paths.pki / key_names.NODE, {"QUORATE_ROOT": str(file_paths.root)}
+    certificate, environment = file_paths.pki / key_names.NODE_CERT_FILE, {"QUORATE_ROOT": str(file_paths.root)}
     first = certificate.read_bytes()
     told = CliRunner().invoke(main, ["node", "renew-certificate"], env=environment)
     assert told.stdout.startswith("the certificate of this node is renewed: "), told.output

@@ -287,8 +287,8 @@ async def test_machine_joins_a_cluster_with_a_token_that_works_only_once(running
     assert [node.node for node in replica.nodes] == [1, 2, 3, 4]
     spec = running.world.view.nodes[4].record
     assert (spec.votes, spec.fabric_address, spec.addresses) == (0, "100.64.9.4", {"a": "127.0.1.4", "b": "127.0.2.4"})
-    context = ssl.create_default_context(cafile=str(file_paths.pki / key_names.NODE_CA))
-    context.load_cert_chain(file_paths.pki / key_names.NODE, file_paths.pki / key_names.NODE_KEY)
+    context = ssl.create_default_context(cafile=str(file_paths.pki / key_names.NODE_CA_CERT_FILE))
+    context.load_cert_chain(file_paths.pki / key_names.NODE_CERT_FILE, file_paths.pki / key_names.NODE_KEY_FILE)
     assert file_paths.heartbeat_key.read_bytes() == FilePaths(running.root / "running").heartbeat_key.read_bytes()
     assert file_paths.secret_keys.read_bytes() == FilePaths(running.root / "running").secret_keys.read_bytes()
     assert not (file_paths.state.parent / "quorate.joining").exists()

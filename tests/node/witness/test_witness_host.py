@@ -57,7 +57,11 @@ def joined(root: Path) -> WitnessDirectory:
     request = pki.create_csr(key, "third").decode()
     certificate, authority, _ = CertificateSigner(FilePaths(root)).witness_keys(request, "third", HERE)
     directory = WitnessDirectory(witness_root(FilePaths(root)) / "c")
-    files = {key_names.NODE_CA: authority.encode(), key_names.NODE: certificate.encode(), key_names.NODE_KEY: key}
+    files = {
+        key_names.NODE_CA_CERT_FILE: authority.encode(),
+        key_names.NODE_CERT_FILE: certificate.encode(),
+        key_names.NODE_KEY_FILE: key,
+    }
     pki.write_pem_files(directory.pki, files)
     with socket.create_server((HERE, 0)) as free:
         port = free.getsockname()[1]
@@ -167,7 +171,7 @@ async def test_damaged_record_prevents_no_command(tmp_path: Path) -> None:
     assert join_witness._free_port(file_paths) == join_witness.FIRST_PORT
     (problem,) = join_witness._port_problems(file_paths, good.read_record().peer_port)
     assert problem.code == "witness_port_taken"
-    (good.pki / key_names.NODE).write_bytes(b"")
+    (good.pki / key_names.NODE_CERT_FILE).write_bytes(b"")
     assert {state.state for state in (await witness_states(file_paths)).clusters} == {"damaged"}
 
 
@@ -206,7 +210,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
         with monkeypatch.context() as constants:
             constants.setattr(pki, "NODE_CERT_VALIDITY_DAYS", EXPIRY_WARNING_DAYS)
             directory = joined(tmp_path)
-        before, key = directory.read_record(), (directory.pki / key_names.NODE_KEY).read_bytes()
+        before, key = directory.read_record(), (directory.pki / key_names.NODE_KEY_FILE).read_bytes()
         async with connections(directory, 1):  # the witness host cannot reach any node
             problem = await reported(tmp_path, directory)
         assert problem is not None
@@ -220,7 +224,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
             while await reported(tmp_path, directory) is not None:
                 pass
         await server.stop()
-    renewed = (directory.pki / key_names.NODE).read_bytes()
+    renewed = (directory.pki / key_names.NODE_CERT_FILE).read_bytes()
     assert pki.certificate_matches_key(renewed, key)
     assert (
         parse_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
@@ -285,7 +289,7 @@ def witnessed(number: int, *, peer_port: int = 1, api_port: int = 1, key: str = 
 async def nodes_that_list(directory: WitnessDirectory, *lists: str | None) -> AsyncIterator[None]:
     """Give the witness a node for each URL that is listed as its only member; one for None is off."""
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    context.load_cert_chain(directory.pki / key_names.NODE, directory.pki / key_names.NODE_KEY)
+    context.load_cert_chain(directory.pki / key_names.NODE_CERT_FILE, directory.pki / key_names.NODE_KEY_FILE)
     async with contextlib.AsyncExitStack() as running:
         nodes = list[WitnessedNode]()
         for number, url in enumerate(lists, 1):

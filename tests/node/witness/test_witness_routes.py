@@ -45,7 +45,7 @@ def test_route_to_a_node_moves_unless_the_node_itself_answers(
     async def test_route() -> None:
         directory = foreign.pki if program == "foreign certificate" else own.pki
         tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        tls.load_cert_chain(directory / key_names.NODE, directory / key_names.NODE_KEY)
+        tls.load_cert_chain(directory / key_names.NODE_CERT_FILE, directory / key_names.NODE_KEY_FILE)
         server = await asyncio.start_server(serve, spec.fabric_address, 0, ssl=None if program == "no tls" else tls)
         port = server.sockets[0].getsockname()[1]
         node = replace(node_info_for_witness(spec), addresses={"a": neighbour.own}, peer_port=port)

@@ -28,7 +28,7 @@ from quorate.adapters.process.process_helper import PROCESS_EXIT_TIMEOUT_S, Proc
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.cgroups import (
-    SANDBOX_PREFIX,
+    SANDBOX_CGROUP_PREFIX,
     cgroup_directory_of,
     destroy_cgroup,
     kill_processes_in,
@@ -131,7 +131,7 @@ class MachineSandbox(Sandbox):
 
 async def open_machine_sandbox(helper: ProcessHelper, parent: Path) -> MachineSandbox:
     """Create a sandbox in a new cgroup below `parent`, without a PID namespace. Raises LaunchFailed."""
-    directory = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
+    directory = parent / f"{SANDBOX_CGROUP_PREFIX}{uuid.uuid4().hex[:12]}"
 
     def create(helper: ProcessHelper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
         os.close(guard_output)

@@ -25,8 +25,8 @@ from quorate.adapters.process import kernel, subreaper
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.requests import SendSignals, StartProgram
-from quorate.files.command_code import SHEBANG_BYTES
-from quorate.files.path_rights import RUN_REMEDY, command_problem
+from quorate.files.command_code import MAX_SHEBANG_BYTES
+from quorate.files.path_rights import UNSAFE_PROGRAM_HINT, writable_code_problem
 
 _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
 """Signals that the helper or Python ignores. A program would inherit that disposition."""
@@ -248,8 +248,8 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
         raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
     # Every program of every resource type passes this check, with its final user and working directory.
     command, search_path = (program, *arguments[1:]), environment.get("PATH", "")
-    if os.geteuid() == 0 and (reason := command_problem(command, str(Path.cwd()), search_path)):
-        raise OSError(f"it must not run as root, because {reason}; {RUN_REMEDY}")
+    if os.geteuid() == 0 and (reason := writable_code_problem(command, str(Path.cwd()), search_path)):
+        raise OSError(f"it must not run as root, because {reason}; {UNSAFE_PROGRAM_HINT}")
     try:
         os.execve(program, arguments, environment)  # noqa: S606 - a shell is what we do not want here
     except OSError as problem:
@@ -261,7 +261,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
 def _interpreter_problem(script: str, problem: OSError) -> str:
     """Diagnose a script's interpreter, or return "". The exec error names only the script."""
     with contextlib.suppress(OSError), Path(script).open("rb") as file:
-        line = file.readline(SHEBANG_BYTES)
+        line = file.readline(MAX_SHEBANG_BYTES)
         if problem.errno == errno.ENOEXEC and not line.startswith(b"\x7fELF"):
             return "its first line does not name an interpreter, such as #!/bin/sh"
         if line.startswith(b"#!"):

@@ -24,7 +24,7 @@ from typing import Final
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.worker import StorageIoThread
 from quorate.files.mounts import Mount, mount_of
-from quorate.files.path_rights import change_problem, link_problem, replace_problem
+from quorate.files.path_rights import replaceable_path_problem, unsafe_symlink_problem, writable_file_problem
 from quorate.files.paths import read_head, try_fsync_directory
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
@@ -97,7 +97,11 @@ class DirectoryStorage:
         if kind in UNRELIABLE_LOCK_FS_TYPES:
             return (error("quorum_storage_without_locks", where=where, path=where, type=kind),)
         # A file server enforces its own permissions, and often squashes root to `nobody`.
-        if reason := change_problem(where) if kind in LOCAL_FS_TYPES else replace_problem(str(mount.point)):
+        if (
+            reason := writable_file_problem(where)
+            if kind in LOCAL_FS_TYPES
+            else replaceable_path_problem(str(mount.point))
+        ):
             return (error("quorum_directory_unsafe", where=where, path=where, reason=reason),)
         trial = self.path / f".trial-{secrets.token_hex(4)}"
         try:
@@ -132,7 +136,7 @@ class DirectoryStorage:
     ) -> tuple[Claim, int]:
         if known and self.read_claim() is None:
             raise ClaimRefused(error("quorum_storage_empty", where=str(self.path)))  # before a file is created
-        if reason := link_problem(str(self.path / "member")):
+        if reason := unsafe_symlink_problem(str(self.path / "member")):
             raise ClaimRefused(error("quorum_directory_unsafe", where=str(self.path), path=self.path, reason=reason))
         lock = os.open(self.path / "lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         try:

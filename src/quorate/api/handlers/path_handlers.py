@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.api.call import ApiCall, single_change_handler, until_committed
 from quorate.control.cluster import alert_receivers
-from quorate.files.path_uses import CHANGE_TIMEOUT_S, REFUSED, path_refusal
+from quorate.files.path_uses import PATH_CHECK_TIMEOUT_S, USES_REJECTED_IF_UNSAFE, unsafe_path_error
 from quorate.model.base import replace
 from quorate.model.problems import warning
 from quorate.model.resources.path_use import PathUse
@@ -25,7 +25,9 @@ async def with_path_warning(
     response: ChangeResponse, definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]
 ) -> ChangeResponse:
     """Add a warning to the response if a path in `values` is unsafe for root to use."""
-    reason = await path_refusal(definitions, values, REFUSED, DiskExecutor("its disk", CHANGE_TIMEOUT_S))
+    reason = await unsafe_path_error(
+        definitions, values, USES_REJECTED_IF_UNSAFE, DiskExecutor("its disk", PATH_CHECK_TIMEOUT_S)
+    )
     return (
         replace(response, warnings=(*response.warnings, warning("path_unsafe", reason=reason))) if reason else response
     )

@@ -30,12 +30,12 @@ def check_files(file_paths: FilePaths, identity: Identity, saved: SavedCluster) 
     found += _check_heartbeat_key(file_paths.heartbeat_key)
     found += _check_secret_keys(file_paths.secret_keys)
     pki = file_paths.pki
-    found += _check_ca(pki / key_names.NODE_CA)
-    found += _check_pair(pki / key_names.NODE, pki / key_names.NODE_KEY)
-    if (pki / key_names.API).exists():
-        found += _check_pair(pki / key_names.API, pki / key_names.API_KEY)
-    if (pki / key_names.USER_CA).exists():
-        found += _check_ca(pki / key_names.USER_CA)
+    found += _check_ca(pki / key_names.NODE_CA_CERT_FILE)
+    found += _check_pair(pki / key_names.NODE_CERT_FILE, pki / key_names.NODE_KEY_FILE)
+    if (pki / key_names.API_CERT_FILE).exists():
+        found += _check_pair(pki / key_names.API_CERT_FILE, pki / key_names.API_KEY_FILE)
+    if (pki / key_names.USER_CA_CERT_FILE).exists():
+        found += _check_ca(pki / key_names.USER_CA_CERT_FILE)
     return tuple(found)
 
 

@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.adapters.etcd.program import ETCD_BINARY_ENV_VAR, EtcdBinaryNotFound, find_binary
 from quorate.core.membership.etcd_versions import version_change_problems
-from quorate.files.path_rights import command_problem
+from quorate.files.path_rights import writable_code_problem
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.etcd_versions import EtcdVersions, format_version, numbers
@@ -59,7 +59,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
     if (missing := missing_etcd(settings.etcd)) is not None:
         return CheckedEtcd(problems=() if may_be_missing else (missing,))
     binary = settings.etcd or str(find_binary(os.environ))
-    if reason := command_problem((binary,), str(Path.cwd())):
+    if reason := writable_code_problem((binary,), str(Path.cwd())):
         return CheckedEtcd(problems=(error("node_file_unsafe", where=binary, file=binary, reason=reason),))
     try:
         ended = ChildProgram(

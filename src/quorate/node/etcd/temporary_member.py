@@ -82,10 +82,14 @@ def temporary_member_certificate(
     """
     from quorate.adapters import pki  # a large module, and most daemons never sign anything
 
-    ca = pki.load_ca(file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
+    ca = pki.load_ca(file_paths.pki, key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE)
     key = pki.generate_key()
     addresses = {spec.name: spec.fabric_address for spec in replaced_nodes}
     spec = replace(own, addresses={**own.addresses, **addresses})
     certificate = issue_node_certificate(ca, pki.create_csr(key, spec.name), spec)
-    pki.write_pem_files(directory, {key_names.NODE: certificate, key_names.NODE_KEY: key})
-    return MemberTls(directory / key_names.NODE, directory / key_names.NODE_KEY, file_paths.pki / key_names.NODE_CA)
+    pki.write_pem_files(directory, {key_names.NODE_CERT_FILE: certificate, key_names.NODE_KEY_FILE: key})
+    return MemberTls(
+        directory / key_names.NODE_CERT_FILE,
+        directory / key_names.NODE_KEY_FILE,
+        file_paths.pki / key_names.NODE_CA_CERT_FILE,
+    )

@@ -28,10 +28,10 @@ def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
     """
     certificate = credentials.certificate.encode()
     return {
-        key_names.NODE: certificate,
-        key_names.NODE_KEY: key,
-        key_names.API: certificate + split_pem_bundle(credentials.keys.node_authorities)[0].encode(),
-        key_names.API_KEY: key,
+        key_names.NODE_CERT_FILE: certificate,
+        key_names.NODE_KEY_FILE: key,
+        key_names.API_CERT_FILE: certificate + split_pem_bundle(credentials.keys.node_authorities)[0].encode(),
+        key_names.API_KEY_FILE: key,
         **key_files(credentials.keys),
     }
 
@@ -74,13 +74,13 @@ class CertificateSigner:
         """Sign a user's certificate. Return it and the node CA's certificates, both in PEM."""
         from quorate.adapters import pki
 
-        ca = pki.load_ca(self._file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
+        ca = pki.load_ca(self._file_paths.pki, key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE)
         signed = pki.issue_user_certificate(ca, certificate_request.encode(), name, expires_s)
         return signed.decode(), self.node_ca()
 
     def node_ca(self) -> str:
         """Return the node CA's certificates in PEM. Clients verify the nodes with them."""
-        return (self._file_paths.pki / key_names.NODE_CA).read_text()
+        return (self._file_paths.pki / key_names.NODE_CA_CERT_FILE).read_text()
 
     def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyStatus]:
         """Sign a witness host's certificate.
@@ -89,12 +89,12 @@ class CertificateSigner:
         """
         from quorate.adapters import pki
 
-        ca = pki.load_ca(self._file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
+        ca = pki.load_ca(self._file_paths.pki, key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE)
         names = (address, "127.0.0.1", name)  # not localhost: that name is only in the certificates of nodes
         signed = pki.issue_node_certificate(ca, certificate_request.encode(), name, names, pki.WITNESS_OU)
         return (
             signed.decode(),
-            (self._file_paths.pki / key_names.NODE_CA).read_text(),
+            (self._file_paths.pki / key_names.NODE_CA_CERT_FILE).read_text(),
             key_progress(self._file_paths.pki),
         )
 
@@ -106,7 +106,7 @@ def sign_for_cluster(pki_directory: Path, host_names: Iterable[str]) -> tuple[st
     """
     from quorate.adapters import pki
 
-    ca, key = pki.load_ca(pki_directory, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.generate_key()
+    ca, key = pki.load_ca(pki_directory, key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE), pki.generate_key()
     certificate = pki.issue_cluster_certificate(ca, key, host_names)
     return (certificate + ca.certificate).decode(), key.decode()
 

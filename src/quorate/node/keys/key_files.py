@@ -70,12 +70,12 @@ def read_keys(directory: Path) -> NodeKeys:
 
     return NodeKeys(
         key_progress=key_progress(directory),
-        node_authorities=text(key_names.NODE_CA),
-        node_authority_key=text(key_names.NODE_CA_KEY),
-        user_authorities=text(key_names.USER_CA),
-        user_authority_key=text(key_names.USER_CA_KEY),
-        heartbeat_keys=(directory / key_names.HEARTBEAT_KEY).read_bytes().hex(),
-        secret_keys=text(key_names.SECRETS_KEY),
+        node_authorities=text(key_names.NODE_CA_CERT_FILE),
+        node_authority_key=text(key_names.NODE_CA_KEY_FILE),
+        user_authorities=text(key_names.USER_CA_CERT_FILE),
+        user_authority_key=text(key_names.USER_CA_KEY_FILE),
+        heartbeat_keys=(directory / key_names.HEARTBEAT_KEY_FILE).read_bytes().hex(),
+        secret_keys=text(key_names.SECRETS_KEY_FILE),
         coming=_read_pending_keys(directory),
     )
 
@@ -83,14 +83,14 @@ def read_keys(directory: Path) -> NodeKeys:
 def key_files(held: NodeKeys) -> dict[str, bytes]:
     """Return the content of every file with shared keys, by file name."""
     files = {
-        # The last step moves the previous CAs from NODE_CA to USER_CA. If it is interrupted between the two files,
-        # NODE_CA must still have them.
-        key_names.USER_CA: held.user_authorities.encode(),
-        key_names.NODE_CA: held.node_authorities.encode(),
-        key_names.NODE_CA_KEY: held.node_authority_key.encode(),
-        key_names.USER_CA_KEY: held.user_authority_key.encode(),
-        key_names.HEARTBEAT_KEY: bytes.fromhex(held.heartbeat_keys),
-        key_names.SECRETS_KEY: held.secret_keys.encode(),
+        # The last step moves the previous CAs from NODE_CA_CERT_FILE to USER_CA_CERT_FILE. If it is interrupted between the two files,
+        # NODE_CA_CERT_FILE must still have them.
+        key_names.USER_CA_CERT_FILE: held.user_authorities.encode(),
+        key_names.NODE_CA_CERT_FILE: held.node_authorities.encode(),
+        key_names.NODE_CA_KEY_FILE: held.node_authority_key.encode(),
+        key_names.USER_CA_KEY_FILE: held.user_authority_key.encode(),
+        key_names.HEARTBEAT_KEY_FILE: bytes.fromhex(held.heartbeat_keys),
+        key_names.SECRETS_KEY_FILE: held.secret_keys.encode(),
     }
     coming = {PENDING_KEYS_FILE: encode(held.coming)} if held.coming is not None else {}
     return {**files, **coming, PROGRESS_FILE: encode(held.key_progress)}  # written last: it commits the step
@@ -160,9 +160,13 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
     from quorate.adapters import pki
 
     ca = pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
-    request = pki.create_csr((directory / key_names.NODE_KEY).read_bytes(), own.name)
+    request = pki.create_csr((directory / key_names.NODE_KEY_FILE).read_bytes(), own.name)
     certificate = issue_node_certificate(ca, request, own)
-    files = {key_names.API: certificate + ca.certificate, key_names.NODE: certificate, **key_files(held)}
+    files = {
+        key_names.API_CERT_FILE: certificate + ca.certificate,
+        key_names.NODE_CERT_FILE: certificate,
+        **key_files(held),
+    }
     for name, content in files.items():
         path = directory / name
         if not path.exists() or path.read_bytes() != content:

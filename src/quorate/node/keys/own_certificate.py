@@ -27,14 +27,16 @@ def renew_certificate(file_paths: FilePaths, *, always: bool) -> str:
     if spec is None:
         raise Refused([error("not_a_node", where=str(file_paths.identity))])
     try:
-        reason = renewal_reason(file_paths.pki / key_names.NODE, certificate_names(spec), dt.datetime.now(dt.UTC))
+        reason = renewal_reason(
+            file_paths.pki / key_names.NODE_CERT_FILE, certificate_names(spec), dt.datetime.now(dt.UTC)
+        )
         reason = reason or ("an operator requested it" if always else "")
         if reason:
-            ca = pki.load_ca(file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
-            request = pki.create_csr((file_paths.pki / key_names.NODE_KEY).read_bytes(), spec.name)
+            ca = pki.load_ca(file_paths.pki, key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE)
+            request = pki.create_csr((file_paths.pki / key_names.NODE_KEY_FILE).read_bytes(), spec.name)
             renewed = issue_node_certificate(ca, request, spec)
-            write_file(file_paths.pki / key_names.API, renewed + ca.certificate, mode=0o644)
-            write_file(file_paths.pki / key_names.NODE, renewed, mode=0o644)
+            write_file(file_paths.pki / key_names.API_CERT_FILE, renewed + ca.certificate, mode=0o644)
+            write_file(file_paths.pki / key_names.NODE_CERT_FILE, renewed, mode=0o644)
     except (OSError, ValueError) as problem:
         where = str(file_paths.pki)
         raise Refused([error("certificate_not_renewed", where=where, folder=where, problem=problem)]) from problem

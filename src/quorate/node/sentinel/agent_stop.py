@@ -14,7 +14,7 @@ import signal
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.files.start_markers import marker_path
+from quorate.files.start_markers import volatile_marker_path
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.processes import Child, Children
@@ -80,6 +80,8 @@ class AgentStopper:
         """
         self.children.stop(NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:
-            marker_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again
+            volatile_marker_path(self._paths.hosts, resource).unlink(
+                missing_ok=True
+            )  # the next host need not stop it again
         self._stopping = self._stopped = frozenset()
         self._next_at, self._pause_s = 0.0, MIN_BACKOFF_S

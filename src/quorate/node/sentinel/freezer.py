@@ -109,7 +109,7 @@ class Freezer:
         self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
         with kernel.kill_deadline(order.by):
             self._frozen_at = boot_time_s()
-            if not cgroups.freeze(self._group, frozen=True):
+            if not cgroups.set_frozen(self._group, frozen=True):
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
             if boot_time_s() >= order.freeze_by:
                 raise CannotSuspend("this machine was too slow to freeze the resource hosts")
@@ -186,7 +186,7 @@ class Freezer:
                     self._forbidden.add(held)
                     forbid_start(unit)
                 self._frozen_units.add(held)
-                return cgroups.freeze(_directory_of(held), frozen=True)
+                return cgroups.set_frozen(_directory_of(held), frozen=True)
             case _:
                 return False
 
@@ -251,9 +251,9 @@ class Freezer:
                 allow_start(unit.unit, unit.control_group)
             frozen_s = boot_time_s() - self._frozen_at
             self._page.record_suspension(frozen_s, (own for group in self._kept.values() for own in group))
-            cgroups.freeze(self._group, frozen=False)
+            cgroups.set_frozen(self._group, frozen=False)
             for unit in self._frozen_units:
-                cgroups.freeze(_directory_of(unit), frozen=False)
+                cgroups.set_frozen(_directory_of(unit), frozen=False)
         log(f"the lease is back after {frozen_s:.1f} s; groups that resume: {len(self._kept)}")
         self._forget()
 
@@ -261,7 +261,7 @@ class Freezer:
         """Kill all processes in the resources' cgroup if it is frozen. The caller cleans up units and addresses."""
         if not cgroups.is_thawed(self._group) or self.is_frozen:
             cgroups.kill_processes_in(self._group)
-            cgroups.freeze(self._group, frozen=False)  # a killed process runs no more user code
+            cgroups.set_frozen(self._group, frozen=False)  # a killed process runs no more user code
         self._forget()
 
     def _forget(self) -> None:

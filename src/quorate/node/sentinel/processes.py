@@ -19,7 +19,7 @@ from typing import Final
 
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import process_state
-from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log
+from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.node_cgroups import NodeCgroups, join_cgroup
 from quorate.runtime.process_setup import (
@@ -243,7 +243,7 @@ class Children:
         try:
             self._log.mkdir(parents=True, exist_ok=True)
             if path.exists() and path.stat().st_size > MAX_LOG_BYTES:
-                path.replace(rotated_log(path))
+                path.replace(rotated_log_path(path))
         except OSError as problem:
             log(f"{path}: {problem}")
         parent = os.getpid()

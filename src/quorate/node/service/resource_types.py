@@ -9,7 +9,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.control.execution.resource_types import TypeNotLoaded
-from quorate.files.path_uses import CHANGE_TIMEOUT_S, REFUSED, path_refusal
+from quorate.files.path_uses import PATH_CHECK_TIMEOUT_S, USES_REJECTED_IF_UNSAFE, unsafe_path_error
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.registered_type import version_of
 from quorate.model.resources.replication import AGENT_TYPES
@@ -111,7 +111,9 @@ class InstalledTypes:
 
 def _path_violation(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> Violation | None:
     definitions = manifest.properties if manifest is not None else ()
-    refusal = asyncio.run(path_refusal(definitions, values, REFUSED, DiskExecutor("its disk", CHANGE_TIMEOUT_S)))
+    refusal = asyncio.run(
+        unsafe_path_error(definitions, values, USES_REJECTED_IF_UNSAFE, DiskExecutor("its disk", PATH_CHECK_TIMEOUT_S))
+    )
     return Violation(reason=refusal, everywhere=False) if refusal else None
 
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_upgrade
 from quorate.core.membership.versions import incompatibility_reason, software_of
-from quorate.files.path_rights import change_problem
+from quorate.files.path_rights import writable_file_problem
 from quorate.model.base import CorruptData, decode, replace
 from quorate.model.cluster.versions import Software
 from quorate.model.problems import Refused
@@ -50,7 +50,7 @@ def installed_python(running: Path) -> str:
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
     if not installed.exists():
         return sys.executable
-    if why := change_problem(str(installed)):
+    if why := writable_file_problem(str(installed)):
         raise UpgradeRefused(why)
     return str(installed.parent.parent.resolve() / "bin" / installed.name)
 

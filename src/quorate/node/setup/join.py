@@ -120,7 +120,7 @@ def read_token(token_text: str, problems: list[Problem]) -> JoinToken | None:
 
 def load_or_create_key(directory: Path) -> bytes:
     """Return the private key saved by an unanswered join attempt, or else generate and save a new one."""
-    path = directory / key_names.NODE_KEY
+    path = directory / key_names.NODE_KEY_FILE
     with contextlib.suppress(OSError):
         kept = path.read_bytes()
         with contextlib.suppress(ValueError):
@@ -128,7 +128,7 @@ def load_or_create_key(directory: Path) -> bytes:
             return kept
     key = pki.generate_key()
     try:
-        pki.write_pem_files(directory, {key_names.NODE_KEY: key})
+        pki.write_pem_files(directory, {key_names.NODE_KEY_FILE: key})
     except OSError as problem:
         where = str(directory)
         raise Refused(

@@ -98,9 +98,9 @@ def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessRe
     pki.write_pem_files(
         directory.pki,
         {
-            key_names.NODE_CA: response.authority.encode(),
-            key_names.NODE: response.certificate.encode(),
-            key_names.NODE_KEY: key,
+            key_names.NODE_CA_CERT_FILE: response.authority.encode(),
+            key_names.NODE_CERT_FILE: response.certificate.encode(),
+            key_names.NODE_KEY_FILE: key,
         },
     )
     record = WitnessRecord(

@@ -11,7 +11,7 @@ from typing import Final, assert_never
 
 from quorate.adapters.kernel.interfaces import RouteSocket
 from quorate.adapters.kernel.ping import ping
-from quorate.files.path_rights import RUN_REMEDY, command_problem
+from quorate.files.path_rights import UNSAFE_PROGRAM_HINT, writable_code_problem
 from quorate.model.cluster.checks import CheckSpec, FreeSpaceCheck, LinkCheck, PingCheck, parse_target
 from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck
 from quorate.model.text.amounts import format_amount, format_size
@@ -98,8 +98,8 @@ def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) ->
         account = pwd.getpwnam(user)
     except KeyError:
         return f"this node has no user {user}"
-    if account.pw_uid == 0 and (reason := command_problem(arguments)):
-        return f"it must not run as root, because {reason}; {RUN_REMEDY}"
+    if account.pw_uid == 0 and (reason := writable_code_problem(arguments)):
+        return f"it must not run as root, because {reason}; {UNSAFE_PROGRAM_HINT}"
     result = ChildProgram(
         arguments,
         timeout_s=timeout_s,

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quorate.core.failover.leftovers import resources_to_probe
-from quorate.files.start_markers import noted_resources
+from quorate.files.start_markers import resources_with_start_marker
 from quorate.model import keys
 from quorate.node.context import NodeContext
 from quorate.node.tasks.reports import Waker
@@ -53,7 +53,7 @@ class LeftoverTask:
     async def _search(self) -> bool:
         """Run the OCF probes that are due. Return False if one could not run and must be retried."""
         context, before, is_complete = self._context, dict(self.found), True
-        noted = await in_thread(noted_resources, context.file_paths.start_markers)
+        noted = await in_thread(resources_with_start_marker, context.file_paths.start_markers)
 
         def wanted() -> dict[str, bool]:
             return resources_to_probe(context.view, context.node, noted, context.wall_time_s())

@@ -434,7 +434,7 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKey
     The witness host and the nodes authenticate each other by pinned public keys, not by a CA. So this works even if the
     host was off while the CA was replaced (decision 0151).
     """
-    request = pki.create_csr((directory.pki / key_names.NODE_KEY).read_bytes(), record.name).decode()
+    request = pki.create_csr((directory.pki / key_names.NODE_KEY_FILE).read_bytes(), record.name).decode()
     body = WitnessKeysRequest(certificate_request=request, key_progress=record.key_progress)
     for node in record.nodes:
         for address in node.addresses.values():

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.file_systems import device_number
-from quorate.files.mounts import TAGS
+from quorate.files.mounts import SOURCE_TAG_PREFIXES
 from quorate.files.paths import locate_file
 from quorate.runtime.child_programs import ChildProgram
 
@@ -28,7 +28,7 @@ async def find_device(name: str) -> str:
     Raises FileNotFoundError if this machine has no such device now, and OSError for other problems: a symlink that an
     unprivileged user controls, or several disks with this name.
     """
-    found = await _devices_with(name) if name.startswith(TAGS) else [name]
+    found = await _devices_with(name) if name.startswith(SOURCE_TAG_PREFIXES) else [name]
     if not found:
         raise FileNotFoundError(errno.ENOENT, "no disk has this name")
     if len(found) > 1:

@@ -15,7 +15,7 @@ from typing import Literal
 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.files.paths import create_directory, write_file
-from quorate.files.start_markers import SUFFIX, marker_path, noted_resources
+from quorate.files.start_markers import START_MARKER_SUFFIX, resources_with_start_marker, volatile_marker_path
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.wire.host_channel import Open
 
@@ -53,7 +53,7 @@ class StartMarkers:
         marker = StartMarker(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
         _write(self._volatile_path(spec.resource_id), marker)
         create_directory(self._directory, 0o700)
-        _write(self._directory / f"{spec.resource_id}{SUFFIX}", marker, durable=True)
+        _write(self._directory / f"{spec.resource_id}{START_MARKER_SUFFIX}", marker, durable=True)
 
     def update(self, spec: Open, live_properties: set[str]) -> None:
         """Update a resource's start marker with the spec changes that a later `stop` needs. Raises OSError.
@@ -72,13 +72,13 @@ class StartMarkers:
 
     def delete(self, resource_id: str) -> None:
         """Delete the marker of a stopped resource. If that fails, the agent is merely called once more."""
-        for path in (self._directory / f"{resource_id}{SUFFIX}", self._volatile_path(resource_id)):
+        for path in (self._directory / f"{resource_id}{START_MARKER_SUFFIX}", self._volatile_path(resource_id)):
             with contextlib.suppress(OSError):
                 path.unlink()
 
     def read(self, resource_id: str) -> StartMarker | None:
         """Return the marker of a resource, or None if there is no readable one."""
-        for path in (self._volatile_path(resource_id), self._directory / f"{resource_id}{SUFFIX}"):
+        for path in (self._volatile_path(resource_id), self._directory / f"{resource_id}{START_MARKER_SUFFIX}"):
             with contextlib.suppress(OSError, CorruptData):
                 return decode(path.read_bytes(), StartMarker)
         return None
@@ -88,7 +88,7 @@ class StartMarkers:
         renamed = 0
         with contextlib.suppress(OSError, ValueError):
             renamed = int((self._volatile_directory / f"{self._host}.pid").read_text())
-        for resource_id in noted_resources(self._directory):
+        for resource_id in resources_with_start_marker(self._directory):
             marker = self.read(resource_id) if self._volatile_path(resource_id).exists() else None
             if (
                 marker is not None
@@ -98,7 +98,7 @@ class StartMarkers:
                 yield marker  # after an upgrade, the earlier host keeps running under another name
 
     def _volatile_path(self, resource_id: str) -> Path:
-        return marker_path(self._volatile_directory, resource_id)
+        return volatile_marker_path(self._volatile_directory, resource_id)
 
 
 def _write(path: Path, marker: StartMarker, *, durable: bool = False) -> None:

@@ -23,7 +23,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
-from quorate.files.cgroups import cgroup_directory, freeze, processes_in
+from quorate.files.cgroups import cgroup_directory, processes_in, set_frozen
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
 from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.resource_host.facilities.handles import HandlesClient
@@ -219,7 +219,7 @@ def _thaw_if_empty(cgroup: str) -> None:
     """Thaw a cgroup that was left frozen after its unit was killed. A new program would never run in it."""
     directory = cgroup_directory(cgroup)
     if cgroup and not processes_in(directory):
-        freeze(directory, frozen=False)
+        set_frozen(directory, frozen=False)
 
 
 def _processes_of(status: UnitStatus) -> list[int]:

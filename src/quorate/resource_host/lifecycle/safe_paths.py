@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.files.path_uses import CHECKED_BEFORE_START, path_refusal
+from quorate.files.path_uses import USES_CHECKED_BEFORE_START, unsafe_path_error
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.runtime.disk_work import DiskExecutor
@@ -23,5 +23,5 @@ class SafePaths:
 
     async def require(self, values: Mapping[str, PropertyValue]) -> None:
         """Raise CannotComeOnlineHere if an unprivileged user of this node can modify a path in the properties."""
-        if refusal := await path_refusal(self._definitions, values, CHECKED_BEFORE_START, self._disk):
+        if refusal := await unsafe_path_error(self._definitions, values, USES_CHECKED_BEFORE_START, self._disk):
             raise CannotComeOnlineHere(refusal)

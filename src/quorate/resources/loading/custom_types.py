@@ -24,7 +24,7 @@ from typing import Final
 
 import msgspec
 
-from quorate.files.path_rights import change_problem
+from quorate.files.path_rights import writable_file_problem
 from quorate.model.base import CorruptData, Value, decode, encode, prepare_type, replace
 from quorate.model.problems import has_errors, quoted
 from quorate.model.resources.registered_type import TYPE_NAME, version_of
@@ -210,7 +210,7 @@ def _load_checked(location: Path | str, load: Callable[[], object]) -> type[Reso
 
 def _class_in_file(path: Path) -> object:
     """Execute a file that only root can modify, and return the resource type in it."""
-    if reason := change_problem(str(path.absolute())):
+    if reason := writable_file_problem(str(path.absolute())):
         raise TypeUnusable(f"{path} must not run as root, because {reason}")
     if not path.is_file():
         raise TypeUnusable(f"{path} is missing, or is not a regular file")

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree as ET
 
-from quorate.files.path_rights import change_problem
+from quorate.files.path_rights import writable_file_problem
 from quorate.model.base import LocalValue
 from quorate.runtime.child_programs import MAX_BYTES, ChildProgram
 
@@ -70,7 +70,7 @@ def agent_path(provider: str, name: str) -> Path:
         raise AgentUnusable(f"{provider}:{name} is not the name of an OCF agent")
     if not path.exists():
         raise AgentUnusable(f"this node has no OCF agent {provider}:{name}")
-    if reason := change_problem(str(path)):
+    if reason := writable_file_problem(str(path)):
         raise AgentUnusable(f"{path} must not run as root, because {reason}")
     if not path.is_file() or not os.access(path, os.X_OK):
         raise AgentUnusable(f"{path} cannot be executed")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, Protocol
 
-from quorate.files.drbd import Status
+from quorate.files.drbd import DrbdStatus
 from quorate.resources.replicated_disk.content import DiskContent, Metadata
 from quorate.resources.replicated_disk.pair import Position
 
@@ -17,7 +17,7 @@ An int is the id of a dataset whose creation has started but not finished."""
 class Device(Protocol):
     """The DRBD device of one resource on this node. The methods raise ResourceProblem or FacilityError."""
 
-    def status(self) -> Status | None:
+    def status(self) -> DrbdStatus | None:
         """Return the status of the device, or None if it is down or was forced down."""
         ...
 

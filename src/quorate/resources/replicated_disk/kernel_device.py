@@ -38,8 +38,8 @@ PROGRAM_TIMEOUT_S: Final = 60.0
 LONG_TIMEOUT_S: Final = 3600.0
 """The timeout for operations whose duration grows with the size of the disk."""
 USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
-FAILED, STATE_LINK = drbd.FAILED, "note"
-"""After a disk error, the handler creates the marker `FAILED`, and truncates the file to which `STATE_LINK` links."""
+FAILED, STATE_LINK = drbd.DISK_FAILED_MARKER, "note"
+"""After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which `STATE_LINK` links."""
 DISK_OPTIONS: Final = ("--fencing=resource-and-stonith", "--on-io-error=call-local-io-error", "--c-fill-target=1M")
 
 T = TypeVar("T")
@@ -71,11 +71,11 @@ class KernelDevice(Device):
         return str(self._settings.minor)
 
     @override
-    def status(self) -> drbd.Status | None:
-        if self._used is None or (self._markers / drbd.ENDED).exists():
+    def status(self) -> drbd.DrbdStatus | None:
+        if self._used is None or (self._markers / drbd.DETACHED_MARKER).exists():
             return None
         # DRBD does not list a Secondary that has neither a disk nor a peer.
-        empty = drbd.Status(connection="StandAlone", is_primary=False, disk="Diskless", peer_disk="DUnknown")
+        empty = drbd.DrbdStatus(connection="StandAlone", is_primary=False, disk="Diskless", peer_disk="DUnknown")
         return drbd.read_status(self._used.minor) or empty
 
     @override
@@ -91,7 +91,7 @@ class KernelDevice(Device):
 
     @override
     async def detach(self) -> None:
-        await run(drbd.SETUP, "detach", self._minor, "--force")
+        await run(drbd.DRBDSETUP, "detach", self._minor, "--force")
 
     @override
     async def content(self) -> DiskContent:
@@ -157,9 +157,9 @@ class KernelDevice(Device):
     async def up(self) -> None:
         await self._remove_leftover()
         settings, disk = self._settings, await self._disk()
-        if not drbd.STATES.exists():
+        if not drbd.PROC_DRBD.exists():
             await run("modprobe", "drbd")
-        if fault := version_fault(drbd.STATES.read_text()):
+        if fault := version_fault(drbd.PROC_DRBD.read_text()):
             raise CannotComeOnlineHere(fault)
         if drbd.read_status(settings.minor) is not None:
             raise CannotComeOnlineHere(f"{device_of(settings.minor)} {IN_USE_MESSAGE}")
@@ -168,14 +168,14 @@ class KernelDevice(Device):
         try:
             self._create_markers()
             await self._change_metadata("apply-al")  # after a crash, marks the blocks that may differ
-            await run(drbd.SETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
-            await run(drbd.SETUP, "new-minor", name, self._minor, "0")
+            await run(drbd.DRBDSETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
+            await run(drbd.DRBDSETUP, "new-minor", name, self._minor, "0")
             rates = (f"--c-max-rate={settings.copy_rate_mib}M", f"--c-min-rate={settings.copy_rate_mib * 100}K")
-            await self._run_long(drbd.SETUP, "attach", self._minor, disk, disk, "internal", *DISK_OPTIONS, *rates)
+            await self._run_long(drbd.DRBDSETUP, "attach", self._minor, disk, disk, "internal", *DISK_OPTIONS, *rates)
         except Exception:
             await self.down()
             raise
-        (self._markers / drbd.ENDED).unlink()
+        (self._markers / drbd.DETACHED_MARKER).unlink()
         warn = partial(self._context.log, level="warning")
         await self._context.mounts.watch_disk(disk, settings.disk_timeout_ms, warn)
 
@@ -185,11 +185,11 @@ class KernelDevice(Device):
         The handler is symlinked, because the kernel accepts only a short path and /run is mounted noexec.
         """
         self._markers.mkdir(0o700, parents=True, exist_ok=True)
-        (self._markers / drbd.ENDED).touch()
+        (self._markers / drbd.DETACHED_MARKER).touch()
         if not self._is_own():  # a deleted resource had this minor number
             (self._markers / FAILED).unlink(missing_ok=True)
         self.allow_standalone(False)
-        handler = drbd.MARKERS / "handler"
+        handler = drbd.MARKER_ROOT / "handler"
         for link, target in (
             (self._markers / STATE_LINK, self._state_file),
             (handler, Path(__file__).with_name("handler")),
@@ -204,7 +204,7 @@ class KernelDevice(Device):
         if self._is_own():
             await self.down()
             if (left := drbd.read_status(self._settings.minor)) is not None:
-                if drbd.is_abandoned(self._settings.minor, left):
+                if drbd.is_stuck_on_failed_disk(self._settings.minor, left):
                     raise ResourceFailed(f"{self._settings.device} still hangs; drain this node, and reboot it")
                 raise ResourceFailed(
                     f"{device_of(self._minor)} is still in use; unmount it, and stop the processes that use it"
@@ -226,7 +226,7 @@ class KernelDevice(Device):
     @override
     async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:
         addresses = [f"ipv6:[{one}]:{port}" if ":" in one else f"ipv4:{one}:{port}" for one in (own, peer)]
-        (self._markers / drbd.ADDRESSES).write_text(" ".join(addresses))
+        (self._markers / drbd.ADDRESSES_FILE).write_text(" ".join(addresses))
         name, self._endpoints = drbd.resource_name(self._settings.minor), (own, peer, port)
         await _in_kernel(partial(connection.connect, name, self._endpoints, secret, discard_my_data=discard_my_data))
 
@@ -238,7 +238,7 @@ class KernelDevice(Device):
     async def disconnect(self) -> None:
         try:
             if (status := self.status()) is not None and not status.is_standalone:
-                await run(drbd.SETUP, *drbd.disconnect_arguments(self._settings.minor))
+                await run(drbd.DRBDSETUP, *drbd.disconnect_arguments(self._settings.minor))
         except ResourceFailed:  # DRBD drops the connection itself if the peer has a different secret
             if (status := self.status()) is not None and not status.is_standalone:
                 raise
@@ -246,21 +246,21 @@ class KernelDevice(Device):
     @override
     def allow_standalone(self, is_allowed: bool) -> None:
         if is_allowed:
-            (self._markers / drbd.ALONE).touch()
+            (self._markers / drbd.STANDALONE_ALLOWED_MARKER).touch()
         else:
-            (self._markers / drbd.ALONE).unlink(missing_ok=True)
+            (self._markers / drbd.STANDALONE_ALLOWED_MARKER).unlink(missing_ok=True)
 
     @override
     async def promote(self, *, is_first: bool = False) -> None:
-        await run(drbd.SETUP, "primary", self._minor, *(("--force",) if is_first else ()))
+        await run(drbd.DRBDSETUP, "primary", self._minor, *(("--force",) if is_first else ()))
 
     @override
     async def demote(self) -> None:
-        await run(drbd.SETUP, "secondary", self._minor)
+        await run(drbd.DRBDSETUP, "secondary", self._minor)
 
     @override
     async def resume(self) -> None:
-        await run(drbd.SETUP, "resume-io", self._minor)
+        await run(drbd.DRBDSETUP, "resume-io", self._minor)
 
     @override
     async def format(self, file_system: str) -> None:

@@ -71,7 +71,7 @@ async def _drbd_fault(settings: Settings) -> str:
     if unit := _enabled_manager():
         return f"{unit} would start devices beside the cluster; run: systemctl disable {unit}"
     try:
-        return version_fault(drbd.STATES.read_text() if drbd.STATES.exists() else await run("modinfo", "drbd"))
+        return version_fault(drbd.PROC_DRBD.read_text() if drbd.PROC_DRBD.exists() else await run("modinfo", "drbd"))
     except ResourceProblem:
         return "the kernel has no module drbd; on Debian, linux-image-amd64 has it"
 

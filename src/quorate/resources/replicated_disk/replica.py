@@ -6,7 +6,7 @@ import secrets
 from functools import cached_property
 from typing import Final
 
-from quorate.files.drbd import Status
+from quorate.files.drbd import DrbdStatus
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.resources.replicated_disks import port_of
 from quorate.resources.replicated_disk.content import Metadata
@@ -94,7 +94,7 @@ class DiskReplica(ReplicatedType):
         """Return a warning if the backing disk has failed or hangs, or "" if it works."""
         return self._problem or self.device.disk_hang()
 
-    async def _status_of_primary(self) -> Status:
+    async def _status_of_primary(self) -> DrbdStatus:
         """Return the primary's DRBD status. If its device or disk is broken, report that and raise ResourceFailed.
 
         The standby must not be reported as lost in that case. Otherwise the cluster would record that only this replica
@@ -114,7 +114,7 @@ class DiskReplica(ReplicatedType):
         self.context.report_failure("general", reason)
         raise ResourceFailed(reason)
 
-    async def _record_disk_failure(self, status: Status) -> None:
+    async def _record_disk_failure(self, status: DrbdStatus) -> None:
         """Mark this replica as failed, unless it has the only up-to-date disk, which cannot have missed a write."""
         if not self._is_standalone or status.peer_disk == "UpToDate":
             await self.device.write_state("failed")

@@ -11,7 +11,7 @@ from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from typing import Any
 
-from quorate.files.drbd import Status
+from quorate.files.drbd import DrbdStatus
 from quorate.model.base import replace
 from quorate.resources.replicated_disk.content import JUST_CREATED, DiskContent, GenerationIds, Metadata
 from quorate.resources.replicated_disk.device import Device, LocalState
@@ -247,11 +247,11 @@ class FakeDevice(Device):
     # ---------------------------------------------------------------- what the resource type asks for
 
     @override
-    def status(self) -> Status | None:
+    def status(self) -> DrbdStatus | None:
         if not self.is_up:
             return None
         is_up_to_date = self.disk.metadata is not None and self.disk.metadata.is_up_to_date
-        return Status(
+        return DrbdStatus(
             connection=self.connection,
             is_primary=self.is_primary,
             disk="Diskless" if not self.has_disk else "UpToDate" if is_up_to_date else "Inconsistent",

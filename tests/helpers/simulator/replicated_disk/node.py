@@ -16,7 +16,7 @@ from quorate.core.replication.durability import (
     next_durability_step,
     record_before_promotion,
 )
-from quorate.files.drbd import Status
+from quorate.files.drbd import DrbdStatus
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, ReplicaStatus, ReplicationRecord
@@ -89,7 +89,7 @@ class _ConnectsAgain(ReplicatedDisk):
 
 class _AloneWithoutDisk(ReplicatedDisk):
     @override
-    async def _status_of_primary(self) -> Status:
+    async def _status_of_primary(self) -> DrbdStatus:
         return self.device.status() or await super()._status_of_primary()
 
 

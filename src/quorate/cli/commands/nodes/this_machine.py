@@ -142,7 +142,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     Raise Refused if the daemon would reject them, because the sentinel would only restart it forever.
     """
     from quorate.adapters.process.init_process import PERL_PATH
-    from quorate.files.path_rights import change_problem
+    from quorate.files.path_rights import writable_file_problem
     from quorate.model.problems import Refused, error
     from quorate.node.config.identity import load_identity, load_saved_cluster
     from quorate.node.config.integrity import check_files
@@ -156,7 +156,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     if identity is None:
         return {}
     files = (str(file.absolute()) for file in (file_paths.settings, file_paths.identity))
-    unsafe = {file: reason for file in files if (reason := change_problem(file))}
+    unsafe = {file: reason for file in files if (reason := writable_file_problem(file))}
     if unsafe:  # check this before acting on the content of these files
         raise Refused([error("node_file_unsafe", where=file, file=file, reason=why) for file, why in unsafe.items()])
     problems = check_files(file_paths, identity, load_saved_cluster(file_paths, identity))
