@@ -10,13 +10,13 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 from xml.parsers import expat
 
-from quorate.importers.report import TrackedPart
+from quorate.importers.report import BaseSourceItem
 from quorate.model.problems import Refused, error
 from quorate.model.security.secret_rule import is_secret_name, secrets_in_text
 
-MAX_DEPTH: Final = 40
+MAX_XML_DEPTH: Final = 40
 """Maximum nesting depth. A CIB has about 12 levels."""
-CONTAINERS: Final = frozenset(
+CONTAINER_TAGS: Final = frozenset(
     {
         *("configuration", "crm_config", "nodes", "resources", "constraints", "fencing-topology", "alerts", "acls"),
         *("tags", "rsc_defaults", "op_defaults", "operations"),
@@ -28,15 +28,15 @@ IGNORED_ATTRIBUTES: Final = frozenset({"id", "description"})
 """Attributes that any element can have, and that have no effect."""
 
 
-class Element(TrackedPart):
+class CibElement(BaseSourceItem):
     """One element of the CIB. It tracks which of its attributes the importer has read."""
 
-    def __init__(self, tag: str, attributes: dict[str, str], line: int, parent: Element | None = None) -> None:
+    def __init__(self, tag: str, attributes: dict[str, str], line: int, parent: CibElement | None = None) -> None:
         super().__init__(line)
         self.tag, self.parent = tag, parent
-        self.children: list[Element] = []
+        self.children: list[CibElement] = []
         self._attributes, self._read = attributes, set(IGNORED_ATTRIBUTES)
-        if tag in CONTAINERS:
+        if tag in CONTAINER_TAGS:
             self.accept()
 
     def take(self, name: str, default: str = "") -> str:
@@ -49,15 +49,15 @@ class Element(TrackedPart):
         if self._attributes.get(name) in values:
             self._read.add(name)
 
-    def all(self, *tags: str) -> list[Element]:
+    def all(self, *tags: str) -> list[CibElement]:
         """Return the children with one of these tags."""
         return [child for child in self.children if child.tag in tags]
 
-    def first(self, tag: str) -> Element:
+    def first(self, tag: str) -> CibElement:
         """Return the first child with this tag, or an empty element."""
-        return next(iter(self.all(tag)), Element(tag, {}, self.line, self))
+        return next(iter(self.all(tag)), CibElement(tag, {}, self.line, self))
 
-    def walk(self) -> Iterator[Element]:
+    def walk(self) -> Iterator[CibElement]:
         """Yield the element and all its descendants."""
         yield self
         for child in self.children:
@@ -74,16 +74,16 @@ class Element(TrackedPart):
         return f"{self.tag} {given.get('uname') or given.get('id') or given.get('id-ref', '')}".rstrip()
 
     @property
-    def holder(self) -> str:
+    def parent_title(self) -> str:
         """The label of the enclosing CIB object in the import report, skipping wrappers such as `operations`."""
         around = self.parent
         if around is None or around.tag == "configuration":
             return "the cluster"
         if around.tag in {"rsc_defaults", "op_defaults"}:
             return around.tag
-        return around.holder if around.tag in CONTAINERS else around.title
+        return around.parent_title if around.tag in CONTAINER_TAGS else around.title
 
-    def parts(self) -> Sequence[Element]:
+    def parts(self) -> Sequence[CibElement]:
         """Return the child elements."""
         return self.children
 
@@ -100,16 +100,16 @@ class _Unsafe(Exception):
     """Raised for XML that no CIB contains."""
 
 
-def parse_cib(data: bytes) -> Element:
+def parse_cib(data: bytes) -> CibElement:
     """Parse a CIB and return its `configuration` element. Raise Refused if the file is not a CIB."""
     parser = expat.ParserCreate()
-    root = Element("", {}, 0)
+    root = CibElement("", {}, 0)
     stack = [root]
 
     def start(tag: str, attributes: dict[str, str]) -> None:
-        if len(stack) > MAX_DEPTH:
+        if len(stack) > MAX_XML_DEPTH:
             raise _Unsafe("too many elements are inside each other")
-        stack.append(Element(tag, attributes, parser.CurrentLineNumber, stack[-1]))
+        stack.append(CibElement(tag, attributes, parser.CurrentLineNumber, stack[-1]))
         stack[-2].children.append(stack[-1])
 
     def end(tag: str) -> None:

@@ -5,21 +5,21 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
-from quorate.importers.cib_tree import Element
+from quorate.importers.cib_tree import CibElement
 from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 
-INFINITY: Final = 1_000_000
-TRUE: Final = ("true", "on", "yes", "y", "1")
-FALSE: Final = ("false", "off", "no", "n", "0")
+SCORE_INFINITY: Final = 1_000_000
+TRUE_VALUES: Final = ("true", "on", "yes", "y", "1")
+FALSE_VALUES: Final = ("false", "off", "no", "n", "0")
 
 
-class Pair(NamedTuple):
+class NvPair(NamedTuple):
     """The name, value and XML element of a CIB nvpair."""
 
     name: str
     value: str
-    part: Element
+    part: CibElement
 
     @property
     def as_bool(self) -> bool | None:
@@ -27,23 +27,23 @@ class Pair(NamedTuple):
         return parse_bool(self.value)
 
 
-Pairs = dict[str, Pair]
+NvPairs = dict[str, NvPair]
 
 
-def read_pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
+def read_nvpairs(report: ImportReport, tag: str, *holders: CibElement) -> NvPairs:
     """Return the nvpairs of the elements' attribute sets with this tag, such as `meta_attributes`, by name.
 
     Sets with a rule are skipped and reported. For a duplicate name, the first of `holders` wins, and within it the set
     with the highest score.
     """
-    found: Pairs = {}
+    found: NvPairs = {}
     for holder in holders:
         for one in sorted(holder.all(tag), key=lambda one: -_precedence(report, one)):
             if one.all("rule"):
-                report.mark_skipped(one, warning("import_attribute_rule", name=f"{one.title} of {one.holder}"))
+                report.mark_skipped(one, warning("import_attribute_rule", name=f"{one.title} of {one.parent_title}"))
                 continue
             for part in one.all("nvpair"):
-                pair = Pair(part.take("name"), part.take("value"), part)
+                pair = NvPair(part.take("name"), part.take("value"), part)
                 if pair.name in found:
                     part.state = "overridden" if part.state == "unread" else part.state
                 elif pair.name and pair.value != "#default":
@@ -51,7 +51,7 @@ def read_pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
     return found
 
 
-def _precedence(report: ImportReport, values: Element) -> int:
+def _precedence(report: ImportReport, values: CibElement) -> int:
     score = parse_score(values.take("score", "0"))
     if score is None:
         report.mark_changed(
@@ -62,13 +62,13 @@ def _precedence(report: ImportReport, values: Element) -> int:
 
 def parse_bool(text: str) -> bool | None:
     """Parse a Pacemaker boolean. Return None if it is invalid."""
-    return True if text.lower() in TRUE else False if text.lower() in FALSE else None
+    return True if text.lower() in TRUE_VALUES else False if text.lower() in FALSE_VALUES else None
 
 
 def parse_score(text: str) -> int | None:
-    """Parse a Pacemaker score into a number from -`INFINITY` to `INFINITY`. Return None if it is invalid."""
+    """Parse a Pacemaker score into a number from -`SCORE_INFINITY` to `SCORE_INFINITY`. Return None if it is invalid."""
     found = re.fullmatch(r"([+-]?)(INFINITY|[0-9]{1,15})", text)
     if found is None:
         return None
-    size = INFINITY if found[2] == "INFINITY" else min(int(found[2]), INFINITY)
+    size = SCORE_INFINITY if found[2] == "INFINITY" else min(int(found[2]), SCORE_INFINITY)
     return -size if found[1] == "-" else size

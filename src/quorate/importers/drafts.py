@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Final
 
-from quorate.importers.report import ImportReport, Part
+from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.base import MutableState, field
 from quorate.model.problems import warning
 from quorate.schema.checks import CheckSettings
@@ -46,7 +46,7 @@ class DraftResource(MutableState):
 class DraftGroup(MutableState):
     """An imported group whose members, nodes and dependencies are still being collected."""
 
-    source: Part
+    source: SourceItem
     """The source part under which the report lists what concerns the whole group."""
     members: list[str] = []
     settings: Settings = {}
@@ -75,7 +75,7 @@ class NameAllocator:
     def __init__(self) -> None:
         self._given: set[str] = set()
 
-    def preserve(self, wanted: str, report: ImportReport, source: Part) -> str:
+    def preserve(self, wanted: str, report: ImportReport, source: SourceItem) -> str:
         """Return a valid, unique name for an imported object. Warn in the report if it differs from `wanted`."""
         name = self.allocate(wanted)
         if name != wanted:
@@ -91,7 +91,7 @@ class NameAllocator:
         return name
 
 
-class Drafts(MutableState):
+class DraftConfiguration(MutableState):
     """All resources and groups of the new configuration."""
 
     report: ImportReport
@@ -127,13 +127,13 @@ class Drafts(MutableState):
 
     def depends_on(self, resource: str, other: str) -> bool:
         """Return True if a resource depends on another, directly or transitively."""
-        return other in reachable(
+        return other in transitive_closure(
             resource, lambda at: [*self.resources[at].depends_on, *self.resources[at].starts_after]
         )
 
     def waits_for(self, group: str, other: str) -> bool:
         """Return True if `group` starts only after `other`, directly or transitively."""
-        return other in reachable(
+        return other in transitive_closure(
             group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_copy_of", ())]
         )
 
@@ -166,7 +166,7 @@ class Drafts(MutableState):
         )
 
 
-def reachable(start: str, following: Callable[[str], list[str]]) -> set[str]:
+def transitive_closure(start: str, following: Callable[[str], list[str]]) -> set[str]:
     """Return `start` and all names that are transitively reachable from it."""
     waiting, seen = [start], set[str]()
     while waiting:

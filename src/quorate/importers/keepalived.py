@@ -9,28 +9,34 @@ from __future__ import annotations
 import ipaddress
 from typing import Final
 
-from quorate.importers.drafts import DraftGroup, DraftResource, Drafts, parse_duration_ms
+from quorate.importers.drafts import DraftConfiguration, DraftGroup, DraftResource, parse_duration_ms
 from quorate.importers.keepalived_checks import CheckBuilder
 from quorate.importers.keepalived_tree import Statement, parse_statements
 from quorate.importers.report import ImportReport, ImportResult
 from quorate.model.problems import Refused, error, warning
 from quorate.schema.configuration import Configuration, Settings
 
-NOTIFY: Final = {"notify", "notify_master", "notify_backup", "notify_fault", "notify_stop", "notify_deleted"}
-MAIL: Final = {"notification_email", "notification_email_from", "smtp_server", "smtp_connect_timeout", "smtp_alert"}
-PROTOCOL_VALUES: Final = {
+NOTIFY_KEYWORDS: Final = {"notify", "notify_master", "notify_backup", "notify_fault", "notify_stop", "notify_deleted"}
+MAIL_KEYWORDS: Final = {
+    "notification_email",
+    "notification_email_from",
+    "smtp_server",
+    "smtp_connect_timeout",
+    "smtp_alert",
+}
+VRRP_VALUE_KEYWORDS: Final = {
     *("virtual_router_id", "advert_int", "version", "unicast_src_ip", "mcast_src_ip", "auth_type", "auth_pass"),
     *("garp_master_delay", "garp_master_refresh", "garp_master_repeat", "garp_master_refresh_repeat", "router_id"),
     *("vrrp_garp_interval", "vrrp_gna_interval", "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "lvs_id"),
     "max_auto_priority",
 }
 """Single-value statements that concern only keepalived's protocol. Quorate's nodes have their own."""
-PROTOCOL_FLAGS: Final = {
+VRRP_FLAG_KEYWORDS: Final = {
     *("vmac_xmit_base", "accept", "native_ipv6", "vrrp_skip_check_adv_addr", "enable_script_security"),
 }
 """Statements without a value that concern only keepalived's protocol."""
-FAILBACK: Final = ("auto_failback_type", "failback_stable_s")
-ROUTE_TYPE: Final = "ocf:heartbeat:Route"
+FAILBACK_SETTINGS: Final = ("auto_failback_type", "failback_stable_s")
+ROUTE_RESOURCE_TYPE: Final = "ocf:heartbeat:Route"
 ROUTE_KEYWORDS: Final = {
     "to": "destination",
     "via": "gateway",
@@ -40,7 +46,7 @@ ROUTE_KEYWORDS: Final = {
     "table": "table",
 }
 """The parameters of the Route agent, by route keyword."""
-MAX_DELAY_S: Final = 1000
+MAX_PREEMPT_DELAY_S: Final = 1000
 """The maximum preempt_delay that keepalived allows."""
 
 
@@ -48,7 +54,7 @@ def import_keepalived(text: str, name: str) -> ImportResult:
     """Convert the keepalived.conf called `name` into a Quorate configuration and a report. Raises Refused."""
     root = parse_statements(text)
     report = ImportReport(root)
-    drafts, instances = Drafts(report), root.all("vrrp_instance")
+    drafts, instances = DraftConfiguration(report), root.all("vrrp_instance")
     scripts = {one.take(): one for one in root.all("vrrp_script")}
     user = "root"
     for one in root.entries("global_defs"):
@@ -71,17 +77,17 @@ def import_keepalived(text: str, name: str) -> ImportResult:
     return report.finish(Configuration(checks=drafts.checks, groups=drafts.entries([])), name)
 
 
-def _add_instance(drafts: Drafts, instance: Statement, tracking: CheckBuilder) -> str:
+def _add_instance(drafts: DraftConfiguration, instance: Statement, tracking: CheckBuilder) -> str:
     """Add a group for a vrrp_instance, and return its name, or "" if the instance has no address."""
     report, interface = drafts.report, instance.last("interface")
     device = interface.take() if interface is not None else ""
     entries = instance.entries("virtual_ipaddress", "virtual_ipaddress_excluded")
-    addresses = [(one, properties) for one in entries if (properties := _address(one, device))]
+    addresses = [(one, properties) for one in entries if (properties := _address_properties(one, device))]
     if not addresses:
         report.mark_skipped(instance, warning("import_constraint_unclear", name=instance.title, missing="an address"))
         return ""
     name = drafts.group_names.preserve(instance.take(), report, instance)
-    group = drafts.groups[name] = DraftGroup(instance, settings=_failback(report, instance, name))
+    group = drafts.groups[name] = DraftGroup(instance, settings=_failback_settings(report, instance, name))
     report.mark_imported(instance, f"group {name}")
     for address, properties in addresses:
         resource = drafts.resource_names.allocate(f"{name}-address")
@@ -90,11 +96,11 @@ def _add_instance(drafts: Drafts, instance: Statement, tracking: CheckBuilder) -
         report.mark_imported(address, f"resource {resource} in group {name}")
     own_addresses = list(group.members)
     for route in instance.entries("virtual_routes"):
-        if not (properties := _route(route)):
+        if not (properties := _route_properties(route)):
             report.mark_skipped(route)
             continue
         resource = drafts.resource_names.allocate(f"{name}-route")
-        drafts.resources[resource] = DraftResource(ROUTE_TYPE, properties, depends_on=[*own_addresses])
+        drafts.resources[resource] = DraftResource(ROUTE_RESOURCE_TYPE, properties, depends_on=[*own_addresses])
         group.members.append(resource)
         report.mark_imported(route, f"resource {resource} in group {name}")
         report.mark_changed(route, warning("import_route", name=resource))
@@ -116,7 +122,7 @@ def _read_address(text: str) -> ipaddress.IPv4Interface | ipaddress.IPv6Interfac
         return None
 
 
-def _address(statement: Statement, interface: str) -> Settings:
+def _address_properties(statement: Statement, interface: str) -> Settings:
     """Convert a virtual_ipaddress entry, or return {} if invalid. No prefix means a host address."""
     address = _read_address(statement.name)
     if address is None:
@@ -126,7 +132,7 @@ def _address(statement: Statement, interface: str) -> Settings:
     return found | ({"network": device} if device else {})
 
 
-def _route(statement: Statement) -> Settings:
+def _route_properties(statement: Statement) -> Settings:
     """Convert a virtual_routes entry for the OCF Route agent, or return {} if the agent cannot express it."""
     tokens, found = statement.take_all(), Settings()
     while tokens:
@@ -141,7 +147,7 @@ def _route(statement: Statement) -> Settings:
     return found if "destination" in found and found.keys() & {"gateway", "device"} else {}
 
 
-def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
+def _failback_settings(report: ImportReport, instance: Statement, name: str) -> Settings:
     state, stays, delay = instance.last("state"), instance.last("nopreempt"), instance.last("preempt_delay")
     role = state.take() if state is not None else "BACKUP"
     if state is not None and role in {"MASTER", "BACKUP"}:
@@ -155,13 +161,15 @@ def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
         return {}
     settings: Settings = {"auto_failback_type": 1}
     delay_ms = parse_duration_ms(delay.take()) if delay is not None else None
-    if delay is not None and delay_ms is not None and delay_ms <= MAX_DELAY_S * 1000:
+    if delay is not None and delay_ms is not None and delay_ms <= MAX_PREEMPT_DELAY_S * 1000:
         settings["failback_stable_s"] = delay_ms // 1000
         report.mark_imported(delay, f"failback_stable_s of group {name}")
     return settings
 
 
-def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tracking: CheckBuilder) -> None:
+def _add_sync_group(
+    drafts: DraftConfiguration, sync: Statement, groups: dict[str, str], tracking: CheckBuilder
+) -> None:
     """Merge the groups of all instances in a sync group. `groups` maps instance names to group names."""
     report, members = drafts.report, list[str]()
     for entry in sync.entries("group"):
@@ -175,7 +183,7 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tra
         report.mark_skipped(sync, warning("import_constraint_unclear", name=sync.title, missing="its instances"))
         return
     name = drafts.group_names.preserve(sync.take(), report, sync)
-    if len({tuple(map(drafts.groups[member].settings.get, FAILBACK)) for member in members}) > 1:
+    if len({tuple(map(drafts.groups[member].settings.get, FAILBACK_SETTINGS)) for member in members}) > 1:
         report.mark_changed(sync, warning("import_sync_failback", name=name))
     drafts.groups[name] = DraftGroup(sync)
     for member in members:
@@ -188,18 +196,18 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tra
 
 def _report_other(report: ImportReport, statement: Statement) -> None:
     """Report a keepalived statement that is not imported, with specific advice where there is any."""
-    name = statement.holder
-    if statement.name in PROTOCOL_VALUES:
+    name = statement.parent_title
+    if statement.name in VRRP_VALUE_KEYWORDS:
         statement.take()
         report.mark_unneeded(statement)
-    elif statement.name in PROTOCOL_FLAGS:
+    elif statement.name in VRRP_FLAG_KEYWORDS:
         report.mark_unneeded(statement)
     elif statement.name == "priority":
         statement.take()
         report.mark_changed(statement, warning("import_priorities", name=name))
-    elif statement.name in NOTIFY:
+    elif statement.name in NOTIFY_KEYWORDS:
         report.mark_skipped(statement, warning("import_notify", setting=statement.name, name=name))
-    elif statement.name in MAIL:
+    elif statement.name in MAIL_KEYWORDS:
         report.mark_skipped(statement, warning("import_mail", setting=statement.name))
     elif statement.name == "use_vmac":
         report.mark_skipped(statement, warning("import_mac_address", name=name))

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable
 from typing import Final
 
-from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned
+from quorate.importers.drafts import DraftConfiguration, parse_duration_ms, parse_unsigned
 from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
 from quorate.model.cluster.checks import RANGES, parse_target
@@ -15,7 +15,7 @@ from quorate.model.problems import warning
 from quorate.model.resources.health_check import COMMAND_PREFIX
 from quorate.schema.checks import CheckSettings
 
-LINK_INTERVAL_MS: Final = 500
+LINK_CHECK_INTERVAL_MS: Final = 500
 """keepalived detects a lost link immediately, so the check polls often."""
 _QUOTED: Final = re.compile(r"'[^']*'|\"[^\"]*\"")
 _SHELL_SYNTAX: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
@@ -26,7 +26,7 @@ _READS_COMMAND_LINES: Final = re.compile(r"\b(?:pgrep|pkill|ps)\s")
 class CheckBuilder:
     """Converts keepalived's track_script and track_interface entries into node checks, without duplicates."""
 
-    def __init__(self, drafts: Drafts, scripts: dict[str, Statement], user: str) -> None:
+    def __init__(self, drafts: DraftConfiguration, scripts: dict[str, Statement], user: str) -> None:
         """`scripts` has the vrrp_script blocks by name. `user` is the default user to run them as."""
         self._drafts, self._scripts, self._user = drafts, scripts, user
         self._names: dict[str, str] = {}
@@ -52,7 +52,7 @@ class CheckBuilder:
             source.accept()
         elif parse_target(target := f"link:{interface}") is not None:
             self._need(
-                group, source, target, CheckSettings(targets=(target,), interval_ms=LINK_INTERVAL_MS, failures=1)
+                group, source, target, CheckSettings(targets=(target,), interval_ms=LINK_CHECK_INTERVAL_MS, failures=1)
             )
         else:
             self._drafts.report.mark_skipped(source)
@@ -93,15 +93,15 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
     if (own_user := source.last("user")) is not None and own_user.take():
         user = own_user.take()
         own_user.accept()
-    interval_ms = _accepted(source.last("interval"), parse_duration_ms, *RANGES["interval_ms"]) or 1000
-    timeout_ms = _accepted(source.last("timeout"), parse_duration_ms, *RANGES["timeout_ms"]) or interval_ms
-    rise = _accepted(source.last("rise"), parse_unsigned, *RANGES["failures"]) or 1
+    interval_ms = _read_number(source.last("interval"), parse_duration_ms, *RANGES["interval_ms"]) or 1000
+    timeout_ms = _read_number(source.last("timeout"), parse_duration_ms, *RANGES["timeout_ms"]) or interval_ms
+    rise = _read_number(source.last("rise"), parse_unsigned, *RANGES["failures"]) or 1
     return CheckSettings(
         targets=(COMMAND_PREFIX + shlex.join(argv if argv[0].startswith("/") else ["/usr/bin/env", *argv]),),
         user=user,
         interval_ms=interval_ms,
         timeout_ms=min(timeout_ms, RANGES["timeout_ms"][1]),
-        failures=_accepted(source.last("fall"), parse_unsigned, *RANGES["failures"]) or 1,
+        failures=_read_number(source.last("fall"), parse_unsigned, *RANGES["failures"]) or 1,
         recovery_ms=min(rise * interval_ms, RANGES["recovery_ms"][1]),
     )
 
@@ -115,7 +115,9 @@ def _plain_argv(command: str) -> list[str]:
     return [] if _SHELL_SYNTAX.search(_QUOTED.sub("", command)) or _SHELL_BUILTINS.intersection(argv[:1]) else argv
 
 
-def _accepted(statement: Statement | None, read: Callable[[str], int | None], minimum: int, maximum: int) -> int | None:
+def _read_number(
+    statement: Statement | None, read: Callable[[str], int | None], minimum: int, maximum: int
+) -> int | None:
     """Parse a statement's number. If missing or out of range, return None, so that the report lists it."""
     if statement is None or (number := read(statement.take())) is None or not minimum <= number <= maximum:
         return None

@@ -6,18 +6,18 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from quorate.importers.report import TrackedPart
+from quorate.importers.report import BaseSourceItem
 from quorate.model.problems import Refused, error
 from quorate.model.security.secret_rule import secrets_in_text
 
-MAX_DEPTH: Final = 20
+MAX_BLOCK_DEPTH: Final = 20
 """Maximum nesting depth of blocks. keepalived itself has at most 5."""
 _TOKEN: Final = re.compile(r'"[^"\n]*"|\'[^\'\n]*\'|[{}]|[^\s{}"\']+|["\']')
 _VARIABLE: Final = re.compile(r"\$(\w+)=(.*)")
 _USE: Final = re.compile(r"\$\{?(\w+)\}?")
 
 
-class Statement(TrackedPart):
+class Statement(BaseSourceItem):
     """A keepalived.conf statement with its arguments and nested block. It tracks which arguments were read."""
 
     def __init__(self, name: str, line: int, parent: Statement | None = None) -> None:
@@ -63,10 +63,10 @@ class Statement(TrackedPart):
     @property
     def title(self) -> str:
         """The statement's text for the import report, with secrets masked."""
-        return _shown([self.name, *self.arguments])
+        return _join_without_secrets([self.name, *self.arguments])
 
     @property
-    def holder(self) -> str:
+    def parent_title(self) -> str:
         """The label of the enclosing block in the import report."""
         return self.parent.title if self.parent is not None and self.parent.name else "keepalived"
 
@@ -77,10 +77,10 @@ class Statement(TrackedPart):
     def unread_details(self) -> list[str]:
         """Return the arguments that the importer has not handled, joined into one list item, or []."""
         rest = [word for place, word in enumerate(self.arguments) if place not in self._taken]
-        return [_shown(rest)] if rest else []
+        return [_join_without_secrets(rest)] if rest else []
 
 
-def _shown(words: list[str]) -> str:
+def _join_without_secrets(words: list[str]) -> str:
     """Join the tokens up to `auth_pass`, which precedes a password. Mask tokens that contain a secret."""
     words = ["***" if any(secrets_in_text(word)) else word for word in words]
     return " ".join(words[: words.index("auth_pass") + 1] if "auth_pass" in words else words)
@@ -103,7 +103,7 @@ def parse_statements(text: str) -> Statement:
             if word == "{":
                 # The brace can be on the line after the block's name.
                 opened = current or (blocks[-1].children[-1] if blocks[-1].children else None)
-                if opened is None or len(blocks) > MAX_DEPTH:
+                if opened is None or len(blocks) > MAX_BLOCK_DEPTH:
                     raise _syntax_error(number, "a block has no name")
                 blocks.append(opened)
                 current = None

@@ -8,26 +8,26 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.importers.cib_tree import Element, parse_cib
-from quorate.importers.cib_values import read_pairs
-from quorate.importers.drafts import DraftGroup, Drafts, parse_duration_ms, parse_unsigned
-from quorate.importers.pacemaker_alerts import alert_receivers
-from quorate.importers.pacemaker_clouds import route_addresses
+from quorate.importers.cib_tree import CibElement, parse_cib
+from quorate.importers.cib_values import read_nvpairs
+from quorate.importers.drafts import DraftConfiguration, DraftGroup, parse_duration_ms, parse_unsigned
+from quorate.importers.pacemaker_alerts import convert_alerts
+from quorate.importers.pacemaker_clouds import make_cloud_addresses_routed
 from quorate.importers.pacemaker_cluster import (
+    import_fencing_requirement,
     is_opt_in,
     read_nodes,
     read_options,
-    set_required_proof,
     uses_utilization,
 )
-from quorate.importers.pacemaker_constraints import Member, Members, add_colocations, add_orders
-from quorate.importers.pacemaker_disks import complete_disks
-from quorate.importers.pacemaker_fencing import fence_devices
-from quorate.importers.pacemaker_locations import add_locations, choose_owners
+from quorate.importers.pacemaker_constraints import ConvertedResource, ConvertedResources, add_colocations, add_orders
+from quorate.importers.pacemaker_disks import complete_drbd_resources
+from quorate.importers.pacemaker_fencing import convert_fence_devices
+from quorate.importers.pacemaker_locations import add_locations, set_preferred_owners
 from quorate.importers.pacemaker_primitives import Primitive
-from quorate.importers.pacemaker_resources import add_meta, add_operations, read_utilization
+from quorate.importers.pacemaker_resources import import_meta_attributes, import_operations, read_utilization
 from quorate.importers.pacemaker_rules import NodeAttributes
-from quorate.importers.pacemaker_types import FindType, ResourceBuilder, convert_primitive, convert_promotable
+from quorate.importers.pacemaker_types import ResourceBuilder, ResourceTypeLookup, convert_primitive, convert_promotable
 from quorate.importers.report import ImportReport, ImportResult
 from quorate.model.base import replace
 from quorate.model.problems import warning
@@ -35,7 +35,7 @@ from quorate.model.resources.replicated_disks import REPLICATED_DISK
 from quorate.model.resources.resource_type import Characteristic
 from quorate.schema.configuration import Configuration
 
-DEFAULTS: Final = (
+DEFAULT_DIFFERENCE_NOTES: Final = (
     "Every resource gets health checks, also without a monitor operation.",
     "Without migration-threshold, a group moves after three restarts in 15 minutes. A failed start counts as one.",
     "If a resource fails permanently, its whole group moves. The number of such moves is limited (failover_threshold).",
@@ -44,26 +44,26 @@ DEFAULTS: Final = (
     "A group does not move only to spread the load.",
 )
 """How Quorate's defaults differ from Pacemaker's."""
-PINGS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
+PING_AGENTS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
 
 
-def import_pacemaker(data: bytes, name: str, find_type: FindType) -> ImportResult:
+def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> ImportResult:
     """Convert the CIB file called `name` into a Quorate configuration and a report. Raises Refused."""
     cib = parse_cib(data)
-    reader = _Resources(cib, find_type)
+    reader = _ResourceReader(cib, find_type)
     drafts, report, options, constraints = reader.drafts, reader.drafts.report, reader.options, cib.first("constraints")
     nodes = list(reader.nodes)
     for element in cib.first("resources").all("primitive", "group", "clone", "master", "bundle"):
         reader.add(element)
-    devices, fenced = fence_devices(report, reader.fences, cib.first("fencing-topology"), options, nodes)
+    devices, fenced = convert_fence_devices(report, reader.fences, cib.first("fencing-topology"), options, nodes)
     fenced |= {clone: fenced[own] for clone, own in reader.fence_clones.items() if own in fenced}
     add_locations(drafts, reader.members, constraints, reader.attributes, fences=fenced, opt_in=is_opt_in(options))
     add_colocations(drafts, reader.members, constraints)
     add_orders(drafts, reader.members, constraints)
-    route_addresses(drafts)
-    choose_owners(drafts, nodes)
-    complete_disks(drafts, reader.disks, nodes)
-    set_required_proof(drafts, cib, options, devices, nodes)
+    make_cloud_addresses_routed(drafts)
+    set_preferred_owners(drafts, nodes)
+    complete_drbd_resources(drafts, reader.disks, nodes)
+    import_fencing_requirement(drafts, cib, options, devices, nodes)
     for node, settings in reader.nodes.items():
         if labels := [label for label, labelled in reader.attributes.labels.items() if node in labelled]:
             settings["labels"] = [*labels]
@@ -72,36 +72,36 @@ def import_pacemaker(data: bytes, name: str, find_type: FindType) -> ImportResul
         checks=drafts.checks,
         groups=drafts.entries(nodes),
         fence_devices=devices,
-        alert_receivers=alert_receivers(report, cib.first("alerts")),
+        alert_receivers=convert_alerts(report, cib.first("alerts")),
     )
-    return report.finish(configuration, name, DEFAULTS)
+    return report.finish(configuration, name, DEFAULT_DIFFERENCE_NOTES)
 
 
-class _Resources:
+class _ResourceReader:
     """Reads the resources of a CIB into groups, and collects its fence devices."""
 
-    def __init__(self, cib: Element, find_type: FindType) -> None:
+    def __init__(self, cib: CibElement, find_type: ResourceTypeLookup) -> None:
         self._cib, self._find_type, self._report = cib, find_type, ImportReport(cib)
-        self.drafts, self.members = Drafts(self._report), Members()
+        self.drafts, self.members = DraftConfiguration(self._report), ConvertedResources()
         self.options = read_options(self._report, cib)
         self.nodes = read_nodes(self._report, cib.first("nodes"), self.options)
         named = {one.take("uname") or one.take("id"): one for one in cib.first("nodes").all("node")}
         self.attributes = NodeAttributes(
-            {n: read_pairs(self._report, "instance_attributes", named[n]) for n in self.nodes}
+            {n: read_nvpairs(self._report, "instance_attributes", named[n]) for n in self.nodes}
         )
         self.fences: list[Primitive] = []
         self.disks: dict[str, str] = {}
         """The DRBD resource name of each Replicated Disk, by resource name."""
         self.fence_clones: dict[str, str] = {}
         """The id of the fence device in each clone, by clone id."""
-        defaults = read_pairs(self._report, "meta_attributes", cib.first("op_defaults"))
+        defaults = read_nvpairs(self._report, "meta_attributes", cib.first("op_defaults"))
         self._default_timeout = defaults.get("timeout")
         if self._default_timeout is not None and parse_duration_ms(self._default_timeout.value):
             self._default_timeout.part.accept()
         if "record-pending" in defaults:
             self._report.mark_unneeded(defaults["record-pending"].part)
 
-    def add(self, element: Element) -> None:
+    def add(self, element: CibElement) -> None:
         """Import a top-level primitive, group or clone of the CIB."""
         inner = element.first("group") if element.tag == "clone" and element.all("group") else element
         inside = [element] if element.tag == "primitive" else inner.all("primitive")
@@ -115,7 +115,7 @@ class _Resources:
             self.fence_clones[element.take("id")] = fences[0].id
             element.accept()
             inner.accept()
-        elif element.tag == "clone" and [(one.resource_class, one.agent) for one in primitives] in PINGS:
+        elif element.tag == "clone" and [(one.resource_class, one.agent) for one in primitives] in PING_AGENTS:
             inner.accept()
             self.attributes.add_ping(self.drafts, element, primitives[0])
         elif element.tag == "clone" and (instances := self._instances(element, primitives)):
@@ -131,9 +131,9 @@ class _Resources:
             why = warning("import_drbd_form", name=name) if "drbd" in agents else warning("import_copies", name=name)
             self._report.mark_skipped(element, why)
 
-    def _instances(self, clone: Element, primitives: list[Primitive]) -> int | str:
+    def _instances(self, clone: CibElement, primitives: list[Primitive]) -> int | str:
         """Return a clone's instance count or "all". Return 0 if it is promotable, unique or otherwise unsupported."""
-        meta, scratch = read_pairs(self._report, "meta_attributes", clone), ImportReport(clone)
+        meta, scratch = read_nvpairs(self._report, "meta_attributes", clone), ImportReport(clone)
         values = {name: pair.value for name, pair in meta.items()}
         if any(name in meta and meta[name].as_bool is not False for name in ("promotable", "globally-unique")):
             return 0
@@ -145,7 +145,7 @@ class _Resources:
         return "all" if maximum >= len(self.nodes) else maximum
 
     def _add_group(
-        self, outer: Element, element: Element, primitives: list[Primitive], instances: int | str = 0
+        self, outer: CibElement, element: CibElement, primitives: list[Primitive], instances: int | str = 0
     ) -> None:
         """Add a group. Each resource depends on the previous one, unless the group is unordered.
 
@@ -158,10 +158,12 @@ class _Resources:
             return
         name, group = self._new_group(outer)
         group.settings |= {"copies": instances} if instances else {}
-        ordered = read_pairs(self._report, "meta_attributes", element).get("ordered")
+        ordered = read_nvpairs(self._report, "meta_attributes", element).get("ordered")
         in_order = ordered is None or ordered.as_bool is not False
-        interleave = read_pairs(self._report, "meta_attributes", outer).get("interleave")
-        member = Member((), (), cloned=instances not in {0, 1}, interleaves=bool(interleave and interleave.as_bool))
+        interleave = read_nvpairs(self._report, "meta_attributes", outer).get("interleave")
+        member = ConvertedResource(
+            (), (), cloned=instances not in {0, 1}, interleaves=bool(interleave and interleave.as_bool)
+        )
         for primitive, resource in made:
             resource.draft.depends_on += group.members[-1:] if in_order else []
             self._add_member(name, group, primitive, resource)
@@ -185,7 +187,7 @@ class _Resources:
         self.drafts.resources[made.name] = made.draft
         return made
 
-    def _add_replicated(self, clone: Element, primitive: Primitive) -> bool:
+    def _add_replicated(self, clone: CibElement, primitive: Primitive) -> bool:
         """Add a promotable clone as a replicated resource. Return False if no type supports it."""
         meta = primitive.meta()
         promotable = clone.tag == "master" or ("promotable" in meta and meta["promotable"].as_bool)
@@ -200,22 +202,22 @@ class _Resources:
         name, group = self._new_group(clone)
         self._add_member(name, group, primitive, made)
         for own in (primitive.id, clone.take("id")):
-            self.members[own] = Member((made.name,), (made.name,), replicated=True)
+            self.members[own] = ConvertedResource((made.name,), (made.name,), replicated=True)
         self._report.mark_imported(clone, f"group {name}, which runs where the primary is")
         return True
 
     def _name(self, primitive: Primitive) -> str:
         return self.drafts.resource_names.preserve(primitive.id, self._report, primitive.element)
 
-    def _new_group(self, element: Element) -> tuple[str, DraftGroup]:
+    def _new_group(self, element: CibElement) -> tuple[str, DraftGroup]:
         name = self.drafts.group_names.preserve(element.take("id"), self._report, element)
         self.drafts.groups[name] = DraftGroup(element)
         return name, self.drafts.groups[name]
 
     def _add_member(self, name: str, group: DraftGroup, primitive: Primitive, made: ResourceBuilder) -> None:
         group.members.append(made.name)
-        add_meta(made, primitive.meta(), group, len(self.nodes))
-        add_operations(made, primitive, self._default_timeout)
+        import_meta_attributes(made, primitive.meta(), group, len(self.nodes))
+        import_operations(made, primitive, self._default_timeout)
         group.demand.update(
             read_utilization(self._report, primitive.utilization(), used=uses_utilization(self.options))
         )

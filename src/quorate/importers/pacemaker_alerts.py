@@ -8,33 +8,33 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import read_pairs
+from quorate.importers.cib_tree import CibElement
+from quorate.importers.cib_values import read_nvpairs
 from quorate.importers.drafts import NameAllocator
 from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 from quorate.schema.configuration import AlertReceiverEntry
 
-USER: Final = "hacluster"
+ALERT_AGENT_USER: Final = "hacluster"
 """The user that Pacemaker runs alert agents as."""
 
 
-def alert_receivers(report: ImportReport, section: Element) -> dict[str, AlertReceiverEntry]:
+def convert_alerts(report: ImportReport, section: CibElement) -> dict[str, AlertReceiverEntry]:
     """Convert the CIB's `alerts` section into Quorate alert receivers, by name."""
     found, names = {}, NameAllocator()
     for alert in section.all("alert"):
-        enabled = read_pairs(report, "meta_attributes", alert).get("enabled")
+        enabled = read_nvpairs(report, "meta_attributes", alert).get("enabled")
         if enabled is not None and enabled.as_bool is False:
             report.mark_unused(alert, "which is disabled")
             continue
         if enabled is not None and enabled.as_bool:
             report.mark_unneeded(enabled.part)
         name, path = names.preserve(alert.take("id"), report, alert), alert.take("path")
-        found[name] = AlertReceiverEntry(way="command", target=path, user=USER)
+        found[name] = AlertReceiverEntry(way="command", target=path, user=ALERT_AGENT_USER)
         report.mark_imported(alert, f"alert receiver {name}")
-        report.mark_changed(alert, warning("import_alert_data", name=name, program=path, user=USER))
+        report.mark_changed(alert, warning("import_alert_data", name=name, program=path, user=ALERT_AGENT_USER))
         for recipient in alert.all("recipient"):
             report.mark_skipped(recipient, warning("import_recipient", recipient=recipient.take("value"), name=name))
-        for pair in read_pairs(report, "instance_attributes", alert).values():  # any value can be a secret
+        for pair in read_nvpairs(report, "instance_attributes", alert).values():  # any value can be a secret
             report.mark_skipped(pair.part, warning("import_setting", setting=pair.name, name=alert.title))
     return found

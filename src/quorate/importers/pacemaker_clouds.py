@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from quorate.importers.drafts import DraftResource, Drafts
+from quorate.importers.drafts import DraftConfiguration, DraftResource
 from quorate.model.problems import warning
 
 
-def route_addresses(drafts: Drafts) -> None:
+def make_cloud_addresses_routed(drafts: DraftConfiguration) -> None:
     """Switch the virtual IPs of groups with a cloud resource from ARP to routed mode.
 
     Also add a virtual IP resource for each address that the cloud agent used to configure itself.

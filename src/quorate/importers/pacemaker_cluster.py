@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import FALSE, TRUE, Pairs, read_pairs
-from quorate.importers.drafts import DraftResource, Drafts
+from quorate.importers.cib_tree import CibElement
+from quorate.importers.cib_values import FALSE_VALUES, TRUE_VALUES, NvPairs, read_nvpairs
+from quorate.importers.drafts import DraftConfiguration, DraftResource
 from quorate.importers.pacemaker_fencing import is_fencing_enabled
 from quorate.importers.pacemaker_resources import read_utilization
 from quorate.importers.report import ImportReport
@@ -22,32 +22,32 @@ INTERNAL_OPTIONS: Final = {
     *("pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "stop-orphan-actions", "concurrent-fencing"),
 }
 """Options that concern only Pacemaker's own daemons, whatever their values."""
-EQUIVALENT_OPTIONS: Final = {
+EQUIVALENT_OPTION_VALUES: Final = {
     "no-quorum-policy": ("stop",),
     "placement-strategy": ("default",),
     "node-health-strategy": ("none",),
-    "symmetric-cluster": TRUE,
-    "startup-fencing": TRUE,
-    "enable-startup-probes": TRUE,
-    "stop-orphan-resources": TRUE,
-    "start-failure-is-fatal": FALSE,
-    "maintenance-mode": FALSE,
-    "stop-all-resources": FALSE,
-    "have-watchdog": FALSE,
-    "enable-acl": FALSE,
-    "shutdown-lock": FALSE,
+    "symmetric-cluster": TRUE_VALUES,
+    "startup-fencing": TRUE_VALUES,
+    "enable-startup-probes": TRUE_VALUES,
+    "stop-orphan-resources": TRUE_VALUES,
+    "start-failure-is-fatal": FALSE_VALUES,
+    "maintenance-mode": FALSE_VALUES,
+    "stop-all-resources": FALSE_VALUES,
+    "have-watchdog": FALSE_VALUES,
+    "enable-acl": FALSE_VALUES,
+    "shutdown-lock": FALSE_VALUES,
 }
 """Option values, in lowercase, that match Quorate's own behavior."""
-LEASE_ONLY_TYPES: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
+TYPES_WITHOUT_FENCING: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
 """Prefixes of the types that need only lease expiry, not fencing, before they start elsewhere."""
 
 
-def read_options(report: ImportReport, cib: Element) -> Pairs:
+def read_options(report: ImportReport, cib: CibElement) -> NvPairs:
     """Return the cluster options. Those without effect are reported as not needed."""
-    options = read_pairs(report, "cluster_property_set", cib.first("crm_config"))
+    options = read_nvpairs(report, "cluster_property_set", cib.first("crm_config"))
     for pair in options.values():
         value = pair.value.lower()
-        if pair.name in INTERNAL_OPTIONS or value in EQUIVALENT_OPTIONS.get(pair.name, ()):
+        if pair.name in INTERNAL_OPTIONS or value in EQUIVALENT_OPTION_VALUES.get(pair.name, ()):
             report.mark_unneeded(pair.part)
         elif pair.name == "no-quorum-policy":
             report.mark_skipped(pair.part, warning("import_quorum_policy", policy=pair.value))
@@ -58,17 +58,17 @@ def read_options(report: ImportReport, cib: Element) -> Pairs:
     return options
 
 
-def is_opt_in(options: Pairs) -> bool:
+def is_opt_in(options: NvPairs) -> bool:
     """Return True for an opt-in cluster, where resources run only on the nodes that their constraints name."""
     return "symmetric-cluster" in options and options["symmetric-cluster"].as_bool is False
 
 
-def uses_utilization(options: Pairs) -> bool:
+def uses_utilization(options: NvPairs) -> bool:
     """Return True if the placement strategy compares utilization with node capacity."""
     return "placement-strategy" in options and options["placement-strategy"].value.lower() != "default"
 
 
-def read_nodes(report: ImportReport, section: Element, options: Pairs) -> dict[str, Settings]:
+def read_nodes(report: ImportReport, section: CibElement, options: NvPairs) -> dict[str, Settings]:
     """Return the settings of each node by name. Remote nodes are reported."""
     found: dict[str, Settings] = {}
     for node in section.all("node"):
@@ -77,9 +77,11 @@ def read_nodes(report: ImportReport, section: Element, options: Pairs) -> dict[s
             continue
         name = node.take("uname") or node.take("id")
         report.mark_imported(node, f"node {name}, which must have the same name in the new cluster")
-        utilization = read_utilization(report, read_pairs(report, "utilization", node), used=uses_utilization(options))
+        utilization = read_utilization(
+            report, read_nvpairs(report, "utilization", node), used=uses_utilization(options)
+        )
         found[name] = {"capacity": [f"{what}={amount}" for what, amount in utilization.items()]} if utilization else {}
-        for pair in read_pairs(report, "instance_attributes", node).values():
+        for pair in read_nvpairs(report, "instance_attributes", node).values():
             if pair.name in {"standby", "maintenance"} and pair.as_bool is False:
                 report.mark_unneeded(pair.part)
     if len(found) == 2:  # Corosync lets one of two nodes continue, and its settings are not in the CIB
@@ -87,13 +89,17 @@ def read_nodes(report: ImportReport, section: Element, options: Pairs) -> dict[s
     return found
 
 
-def _needs_proof(resource: DraftResource) -> bool:
+def _needs_fencing(resource: DraftResource) -> bool:
     is_replicated = resource.type == REPLICATED_DISK or is_replicated_device(str(resource.properties.get("device")))
-    return not (is_replicated or resource.type.startswith(LEASE_ONLY_TYPES))
+    return not (is_replicated or resource.type.startswith(TYPES_WITHOUT_FENCING))
 
 
-def set_required_proof(
-    drafts: Drafts, cib: Element, options: Pairs, devices: dict[str, FenceDeviceEntry], nodes: list[str]
+def import_fencing_requirement(
+    drafts: DraftConfiguration,
+    cib: CibElement,
+    options: NvPairs,
+    devices: dict[str, FenceDeviceEntry],
+    nodes: list[str],
 ) -> None:
     """Make groups wait for fencing before a failover if the CIB has STONITH enabled.
 
@@ -103,7 +109,7 @@ def set_required_proof(
     part = option.part if option is not None and option.as_bool is not None else cib.first("crm_config")
     unfenced = [node for node in nodes if not any(node in device.plugs for device in devices.values())]
     if not is_fencing_enabled(options):
-        if not any(map(_needs_proof, drafts.resources.values())):
+        if not any(map(_needs_fencing, drafts.resources.values())):
             report.mark_unneeded(part)
         else:
             report.mark_changed(part, warning("import_proof_needed"))

@@ -5,15 +5,15 @@ from __future__ import annotations
 import itertools
 from typing import NamedTuple
 
-from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import INFINITY, TRUE, parse_bool, parse_score
-from quorate.importers.drafts import Drafts, NameAllocator, reachable
+from quorate.importers.cib_tree import CibElement
+from quorate.importers.cib_values import SCORE_INFINITY, TRUE_VALUES, parse_bool, parse_score
+from quorate.importers.drafts import DraftConfiguration, NameAllocator, transitive_closure
 from quorate.importers.pacemaker_resources import PRIMARY_ROLES
 from quorate.model.base import LocalValue
 from quorate.model.problems import quoted, warning
 
 
-class Member(LocalValue):
+class ConvertedResource(LocalValue):
     """The resources that a primitive, group or clone of the CIB was converted to."""
 
     first: tuple[str, ...]
@@ -35,18 +35,20 @@ class Member(LocalValue):
         return {up: "online", down: "offline"}.get(action, "")
 
 
-Members = dict[str, Member]
+ConvertedResources = dict[str, ConvertedResource]
 """The converted primitives, groups and clones, by CIB ID."""
 
 
-class Step(NamedTuple):
+class OrderStep(NamedTuple):
     """The resources in an order constraint that start or stop at the same time."""
 
     ids: list[str]
     action: str
 
 
-def check_imported(drafts: Drafts, members: Members, constraint: Element, ids: list[str]) -> bool:
+def check_imported(
+    drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement, ids: list[str]
+) -> bool:
     """Return True if all resources that a constraint names were imported. Otherwise report it as skipped."""
     missing = ", ".join(quoted(own) for own in ids if own not in members)
     if missing:
@@ -56,12 +58,12 @@ def check_imported(drafts: Drafts, members: Members, constraint: Element, ids: l
     return not missing
 
 
-def report_unsupported(drafts: Drafts, constraint: Element, feature: str) -> None:
+def report_unsupported(drafts: DraftConfiguration, constraint: CibElement, feature: str) -> None:
     """Report a constraint that uses a feature that Quorate lacks."""
     drafts.report.mark_skipped(constraint, warning("import_constraint_form", name=constraint.title, feature=feature))
 
 
-def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
+def add_colocations(drafts: DraftConfiguration, members: ConvertedResources, section: CibElement) -> None:
     """Import colocation constraints: merge groups for INFINITY, and use (anti-)affinity for other scores."""
     found = [(one, *read) for one in section.all("rsc_colocation") if (read := _read_colocation(drafts, members, one))]
     replicated = [member.first[0] for member in members.values() if member.replicated]
@@ -71,18 +73,18 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
     follows = [
         (drafts.group_of(follower), drafts.group_of(main))
         for constraint, score, resources in found
-        if score == INFINITY and len(constraint.all("resource_set")) <= 1
+        if score == SCORE_INFINITY and len(constraint.all("resource_set")) <= 1
         for main, follower in itertools.pairwise(resources)
     ]
     for _, score, resources in found:
-        for resource in resources[1:] if score == INFINITY else ():
+        for resource in resources[1:] if score == SCORE_INFINITY else ():
             drafts.merge(drafts.group_of(resource), drafts.group_of(resources[0]))
     for resource, banned in own_bans.items():
         group = drafts.groups[drafts.group_of(resource)]
         if lost := ", ".join(sorted(group.banned - banned)):
             drafts.report.mark_changed(group.source, warning("import_fewer_replicas", name=resource, nodes=lost))
     for name, (source, resource, _) in before.items():
-        mains = reachable(name, lambda at: [main for follower, main in follows if follower == at])
+        mains = transitive_closure(name, lambda at: [main for follower, main in follows if follower == at])
         wider = drafts.groups[drafts.group_of(resource)].banned.difference(*(before[main][2] for main in mains))
         if wider and resource not in replicated:
             drafts.report.mark_changed(
@@ -102,7 +104,9 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
             _add_class(drafts, constraint, score, groups, classes.allocate(constraint.take("id")))
 
 
-def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> tuple[int, list[str]] | None:
+def _read_colocation(
+    drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement
+) -> tuple[int, list[str]] | None:
     """Return a colocation's score and resources. Return None if it is unsupported, or was one with a clone."""
     sets = constraint.all("resource_set")
     roles = [(own, one.take("role")) for one in sets for own in _ids(one)] or [
@@ -114,7 +118,7 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
     if not sets and members[roles[0][0]].cloned and roles[0][1] in PRIMARY_ROLES:
         roles[0] = roles[0][0], ""  # Pacemaker ignores this role for a non-promotable clone
     score, sequential = parse_score(constraint.take("score")), [_is_set(one, "sequential") for one in sets]
-    constraint.allow("influence", *TRUE)
+    constraint.allow("influence", *TRUE_VALUES)
     for one in sets:
         one.allow("ordering", "group")
     if score is None:
@@ -125,11 +129,11 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
         feature = "a role other than that of the active or primary instance"
     elif None in sequential or sequential == [False] or not all(_is_set(one, "require-all") for one in sets):
         feature = "a set whose members are independent"
-    elif len(sets) > 1 and score != INFINITY:
+    elif len(sets) > 1 and score != SCORE_INFINITY:
         feature = "several sets with a score other than INFINITY"
     elif not any(members[own].cloned for own, _ in roles):
         return score, [members[own].first[0] for own, _ in roles]
-    elif score != INFINITY or len(sets) > 1 or not all(members[own].cloned for own, _ in roles[:-1]):
+    elif score != SCORE_INFINITY or len(sets) > 1 or not all(members[own].cloned for own, _ in roles[:-1]):
         feature = "a clone in another way than as something that must run on the same node"
     else:
         for (main, _), (follower, _) in itertools.pairwise(roles):
@@ -139,7 +143,7 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
     return None
 
 
-def _need_instance(drafts: Drafts, constraint: Element, first: str, then: str) -> None:
+def _need_instance(drafts: DraftConfiguration, constraint: CibElement, first: str, then: str) -> None:
     """Make the group of resource `then` run only next to a working instance of resource `first`."""
     group, other = drafts.group_of(then), drafts.group_of(first)
     if drafts.waits_for(other, group):
@@ -149,34 +153,36 @@ def _need_instance(drafts: Drafts, constraint: Element, first: str, then: str) -
         drafts.report.mark_imported(constraint, f"group {group} needs an instance of group {other} on its node")
 
 
-def _needed_instances(drafts: Drafts, group: str) -> set[str]:
-    return reachable(group, lambda at: drafts.groups[at].needs.get("needs_copy_of", []))
+def _needed_instances(drafts: DraftConfiguration, group: str) -> set[str]:
+    return transitive_closure(group, lambda at: drafts.groups[at].needs.get("needs_copy_of", []))
 
 
-def _add_class(drafts: Drafts, constraint: Element, score: int, names: list[str], class_name: str) -> None:
+def _add_class(
+    drafts: DraftConfiguration, constraint: CibElement, score: int, names: list[str], class_name: str
+) -> None:
     groups = [drafts.groups[name] for name in names]
-    if -INFINITY < score < 0 and any("anti_affinity_enforced" in group.settings for group in groups):
+    if -SCORE_INFINITY < score < 0 and any("anti_affinity_enforced" in group.settings for group in groups):
         report_unsupported(drafts, constraint, "a preference for a group that has a strict anti-colocation, too")
         return
     setting = "affinity_class_names" if score > 0 else "anti_affinity_class_names"
     for group in groups:
         group.classes.setdefault(setting, []).append(class_name)
-        if score == -INFINITY:
+        if score == -SCORE_INFINITY:
             group.settings["anti_affinity_enforced"] = True
     drafts.report.mark_imported(constraint, f"{setting} of groups {', '.join(names)}")
-    if score == -INFINITY:
+    if score == -SCORE_INFINITY:
         drafts.report.mark_changed(constraint, warning("import_apart", name=constraint.title))
     else:
         drafts.report.mark_changed(constraint, warning("import_score", name=constraint.title, score=score))
 
 
-def add_orders(drafts: Drafts, members: Members, section: Element) -> None:
+def add_orders(drafts: DraftConfiguration, members: ConvertedResources, section: CibElement) -> None:
     """Convert order constraints into resource or group dependencies."""
     for constraint in section.all("rsc_order"):
         _add_order(drafts, members, constraint)
 
 
-def _add_order(drafts: Drafts, members: Members, constraint: Element) -> None:
+def _add_order(drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement) -> None:
     report, sets, steps = drafts.report, constraint.all("resource_set"), _steps(constraint)
     if not check_imported(drafts, members, constraint, [own for step in steps for own in step.ids]):
         return None
@@ -207,21 +213,21 @@ def _add_order(drafts: Drafts, members: Members, constraint: Element) -> None:
                     _start_after(drafts, constraint, first, then, optional=kind == "Optional")
 
 
-def _steps(constraint: Element) -> list[Step]:
-    steps: list[Step] = []
+def _steps(constraint: CibElement) -> list[OrderStep]:
+    steps: list[OrderStep] = []
     for one in constraint.all("resource_set"):
         ids, action = _ids(one), one.take("action", "start")
-        steps += [Step([own], action) for own in ids] if _is_set(one, "sequential") else [Step(ids, action)]
+        steps += [OrderStep([own], action) for own in ids] if _is_set(one, "sequential") else [OrderStep(ids, action)]
     if steps:
         return steps
     action = constraint.take("first-action", "start")
     return [
-        Step([constraint.take("first")], action),
-        Step([constraint.take("then")], constraint.take("then-action", action)),
+        OrderStep([constraint.take("first")], action),
+        OrderStep([constraint.take("then")], constraint.take("then-action", action)),
     ]
 
 
-def _start_after(drafts: Drafts, constraint: Element, first: str, then: str, *, optional: bool) -> None:
+def _start_after(drafts: DraftConfiguration, constraint: CibElement, first: str, then: str, *, optional: bool) -> None:
     """Make resource `then` start after resource `first`."""
     report, group, other = drafts.report, drafts.group_of(then), drafts.group_of(first)
     if drafts.depends_on(first, then) if group == other else drafts.waits_for(other, group):
@@ -236,13 +242,13 @@ def _start_after(drafts: Drafts, constraint: Element, first: str, then: str, *, 
         report.mark_imported(constraint, f"resource {then} {'starts after' if optional else 'depends on'} {first}")
 
 
-def _ids(resource_set: Element) -> list[str]:
+def _ids(resource_set: CibElement) -> list[str]:
     references = resource_set.all("resource_ref")
     for one in (resource_set, *references):
         one.accept()
     return [one.take("id") for one in references]
 
 
-def _is_set(element: Element, option: str) -> bool | None:
+def _is_set(element: CibElement, option: str) -> bool | None:
     """Return a boolean option that defaults to true, or None if its value is invalid."""
     return parse_bool(element.take(option, "true"))

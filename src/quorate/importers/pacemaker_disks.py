@@ -6,12 +6,12 @@ import itertools
 import re
 from collections.abc import Mapping
 
-from quorate.importers.drafts import Drafts
+from quorate.importers.drafts import DraftConfiguration
 from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import device_of
 
 
-def complete_disks(drafts: Drafts, disks: Mapping[str, str], nodes: list[str]) -> None:
+def complete_drbd_resources(drafts: DraftConfiguration, disks: Mapping[str, str], nodes: list[str]) -> None:
     """Set the minor number and nodes of imported DRBD resources. `disks` maps their names to DRBD's names.
 
     The CIB does not contain the minor number, so it is taken from the resources that use the device. Paths under

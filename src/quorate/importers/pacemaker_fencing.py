@@ -11,8 +11,8 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import FALSE, TRUE, Pair, Pairs
+from quorate.importers.cib_tree import CibElement
+from quorate.importers.cib_values import FALSE_VALUES, TRUE_VALUES, NvPair, NvPairs
 from quorate.importers.drafts import NameAllocator, parse_duration_ms, parse_unsigned
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
@@ -30,32 +30,32 @@ from quorate.model.problems import warning
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.schema.configuration import FenceDeviceEntry
 
-PLACEMENT_META: Final = {
+PLACEMENT_META_ATTRIBUTES: Final = {
     *("resource-stickiness", "migration-threshold", "failure-timeout", "priority", "multiple-active", "requires"),
     *("allow-migrate", "clone-max", "clone-node-max", "globally-unique", "interleave", "notify", "ordered"),
     "collocated",
 }
 """Meta attributes that control where Pacemaker monitors a device. In Quorate, any node can call any device."""
-EQUIVALENT_META: Final = {"target-role": ("started",), "is-managed": TRUE, "maintenance": FALSE}
-ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
-MAX_LEVEL: Final = RANGES["level"][1]
+EQUIVALENT_META_VALUES: Final = {"target-role": ("started",), "is-managed": TRUE_VALUES, "maintenance": FALSE_VALUES}
+FENCE_ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
+MAX_FENCING_LEVEL: Final = RANGES["level"][1]
 
 
-class Device(MutableState):
+class CibFenceDevice(MutableState):
     """A fence device of the CIB, with all nodes that it can fence."""
 
-    source: Element
+    source: CibElement
     entry: FenceDeviceEntry
-    secrets: list[Pair]
+    secrets: list[NvPair]
     levels: dict[int, list[str]] = {}
     """The nodes for which Pacemaker uses the device, by level."""
 
 
-def fence_devices(
-    report: ImportReport, primitives: list[Primitive], topology: Element, options: Pairs, nodes: list[str]
+def convert_fence_devices(
+    report: ImportReport, primitives: list[Primitive], topology: CibElement, options: NvPairs, nodes: list[str]
 ) -> tuple[dict[str, FenceDeviceEntry], dict[str, set[str]]]:
     """Convert stonith primitives. Return the fence devices by name, and each primitive's target nodes by ID."""
-    devices = {one.id: device for one in primitives if (device := _device(report, one, options, nodes))}
+    devices = {one.id: device for one in primitives if (device := _convert_device(report, one, options, nodes))}
     _add_alternatives(devices.values(), _add_levels(report, devices, topology, nodes))
     found, names = {}, NameAllocator()
     for own, device in devices.items():
@@ -72,7 +72,9 @@ def fence_devices(
     return found, {own: set(device.entry.plugs) for own, device in devices.items() if device.levels}
 
 
-def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: list[str]) -> Device | None:
+def _convert_device(
+    report: ImportReport, primitive: Primitive, options: NvPairs, nodes: list[str]
+) -> CibFenceDevice | None:
     """Convert a stonith primitive. Report it and return None if it is disabled or unsupported."""
     element, given, meta = primitive.element, primitive.parameters(), primitive.meta()
     if element.parent is not None and element.parent.tag == "clone":
@@ -90,7 +92,9 @@ def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: l
         report.mark_skipped(element, warning("import_fence_plugs", name=primitive.id, agent=primitive.agent))
     else:
         for pair in meta.values():
-            equal = pair.name in PLACEMENT_META or pair.value.lower() in EQUIVALENT_META.get(pair.name, ())
+            equal = pair.name in PLACEMENT_META_ATTRIBUTES or pair.value.lower() in EQUIVALENT_META_VALUES.get(
+                pair.name, ()
+            )
             (report.mark_unneeded if equal else report.mark_skipped)(pair.part)
         for operation in primitive.operations():
             if operation.take("name") == "monitor":
@@ -101,13 +105,13 @@ def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: l
     return None
 
 
-def is_fencing_enabled(options: Pairs) -> bool:
+def is_fencing_enabled(options: NvPairs) -> bool:
     """Return True unless the cluster options disable fencing."""
     option = options.get("fencing-enabled") or options.get("stonith-enabled")
     return option is None or option.as_bool is not False
 
 
-def _plugs(report: ImportReport, primitive: Primitive, given: Pairs, nodes: list[str]) -> dict[str, str]:
+def _plugs(report: ImportReport, primitive: Primitive, given: NvPairs, nodes: list[str]) -> dict[str, str]:
     """Return each node's plug on a fence device, or {} if the CIB is ambiguous about them."""
     values = {name: pair.value for name, pair in given.items()}
     # Pacemaker passes the node's name as the plug, unless a map or a parameter overrides it.
@@ -136,13 +140,13 @@ def _plugs(report: ImportReport, primitive: Primitive, given: Pairs, nodes: list
 
 
 def _with_parameters(
-    report: ImportReport, primitive: Primitive, given: Pairs, options: Pairs, plugs: dict[str, str]
-) -> Device:
+    report: ImportReport, primitive: Primitive, given: NvPairs, options: NvPairs, plugs: dict[str, str]
+) -> CibFenceDevice:
     entry = FenceDeviceEntry(agent=primitive.agent, plugs=plugs, action="reboot")
     # A later source takes precedence. But if any of them says `off`, Pacemaker does not reboot the machine.
     for pair in filter(None, (options.get("stonith-action"), given.get("action"), given.get("pcmk_reboot_action"))):
-        if pair.value in ACTIONS:
-            entry = replace(entry, action="off") if ACTIONS[pair.value] == "off" else entry
+        if pair.value in FENCE_ACTIONS:
+            entry = replace(entry, action="off") if FENCE_ACTIONS[pair.value] == "off" else entry
             report.mark_imported(pair.part, f"action of fence device {primitive.id}")
     times = (
         (options.get("stonith-timeout"), "timeout_s", 1000),
@@ -165,10 +169,12 @@ def _with_parameters(
         pair.part.accept()
     parameters = {pair.name: pair.value for pair in for_agent if pair not in secrets}
     entry = replace(entry, parameters=parameters, secrets=tuple(sorted(pair.name for pair in secrets)))
-    return Device(primitive.element, entry, secrets)
+    return CibFenceDevice(primitive.element, entry, secrets)
 
 
-def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Element, nodes: list[str]) -> list[str]:
+def _add_levels(
+    report: ImportReport, devices: dict[str, CibFenceDevice], topology: CibElement, nodes: list[str]
+) -> list[str]:
     """Import the fencing topology. Return the nodes to which no fencing level can apply."""
     without = list(nodes)
     for level in topology.all("fencing-level"):
@@ -176,7 +182,7 @@ def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Elem
         # A pattern or an attribute can match any node.
         without = [other for other in without if node and other.casefold() != node.casefold()]
         usable = all(own in devices and node in devices[own].entry.plugs for own in ids)
-        if not usable or not number or number > MAX_LEVEL:
+        if not usable or not number or number > MAX_FENCING_LEVEL:
             report.mark_skipped(level, warning("import_fence_level", name=level.title))
             continue
         for own in dict.fromkeys(ids):
@@ -185,12 +191,14 @@ def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Elem
     return without
 
 
-def _add_alternatives(devices: Iterable[Device], nodes: list[str]) -> None:
+def _add_alternatives(devices: Iterable[CibFenceDevice], nodes: list[str]) -> None:
     """Put each fence device of `nodes` on a separate level: without a topology, any one device suffices."""
     taken: set[tuple[str, int]] = set()
     for device in devices:
         fenced = [node for node in device.entry.plugs if node in nodes]
-        free = (level for level in range(1, MAX_LEVEL + 1) if not any((node, level) in taken for node in fenced))
+        free = (
+            level for level in range(1, MAX_FENCING_LEVEL + 1) if not any((node, level) in taken for node in fenced)
+        )
         if fenced and (level := next(free, None)):
             device.levels.setdefault(level, []).extend(fenced)
             taken |= {(node, level) for node in fenced}

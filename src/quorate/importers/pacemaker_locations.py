@@ -5,18 +5,23 @@ from __future__ import annotations
 import itertools
 from collections.abc import Mapping
 
-from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import INFINITY, parse_score
-from quorate.importers.drafts import DraftGroup, Drafts
-from quorate.importers.pacemaker_constraints import Member, Members, check_imported, report_unsupported
+from quorate.importers.cib_tree import CibElement
+from quorate.importers.cib_values import SCORE_INFINITY, parse_score
+from quorate.importers.drafts import DraftConfiguration, DraftGroup
+from quorate.importers.pacemaker_constraints import (
+    ConvertedResource,
+    ConvertedResources,
+    check_imported,
+    report_unsupported,
+)
 from quorate.importers.pacemaker_rules import NodeAttributes
 from quorate.model.problems import warning
 
 
 def add_locations(
-    drafts: Drafts,
-    members: Members,
-    section: Element,
+    drafts: DraftConfiguration,
+    members: ConvertedResources,
+    section: CibElement,
     attributes: NodeAttributes,
     *,
     fences: Mapping[str, set[str]],
@@ -48,12 +53,14 @@ def add_locations(
         group.banned |= {node for node in attributes.stored if group.scores.get(node, -1 if opt_in else 0) < 0}
 
 
-def _add_location(drafts: Drafts, constraint: Element, member: Member, attributes: NodeAttributes) -> None:
+def _add_location(
+    drafts: DraftConfiguration, constraint: CibElement, member: ConvertedResource, attributes: NodeAttributes
+) -> None:
     name = drafts.group_of(member.first[0])
     group = drafts.groups[name]
     for rule in constraint.all("rule"):
         role = rule.take("role", constraint.take("role"))
-        if (check := attributes.check_of(rule)) and (role in {"", "Started"} or member.is_online_as(role)):
+        if (check := attributes.equivalent_ping_check(rule)) and (role in {"", "Started"} or member.is_online_as(role)):
             group.require("needs_checks", check)
             drafts.report.mark_imported(constraint, f"needs_checks of group {name}")
             drafts.report.mark_skipped(rule, warning("import_ping", name=constraint.title, check=check))
@@ -70,31 +77,35 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, attribute
         drafts.report.mark_changed(constraint, warning("import_wider_ban", name=group.members[0], nodes=bans))
     for node, score, _ in scores:
         group.scores[node] = group.scores.get(node, 0) + score
-        if score == -INFINITY:
+        if score == -SCORE_INFINITY:
             group.banned.add(node)
         setting = "possible_owners" if score < 0 else "preferred_owners"
         drafts.report.mark_imported(constraint, f"{setting} of resource {member.first[0]} and its group")
 
 
-def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, group: DraftGroup | None) -> None:
+def _add_attributes(
+    drafts: DraftConfiguration, rule: CibElement, attributes: NodeAttributes, group: DraftGroup | None
+) -> None:
     """Convert a ban by node attribute into a node label that `group` needs. It is None for replicated resources."""
     referenced, nodes = attributes.referenced_by(rule), attributes.matching_nodes(rule)
     if not referenced or nodes is None or rule.state == "closed":
         return
-    if group is not None and (label := attributes.label_of(rule, nodes)):
+    if group is not None and (label := attributes.equivalent_label(rule, nodes)):
         group.require("needs_labels", label)
         group.unlabelled.update(nodes)
         result = f"label {label}"
     else:
         drafts.report.mark_changed(
-            rule, warning("import_rule_nodes", name=rule.holder, attributes=", ".join(referenced))
+            rule, warning("import_rule_nodes", name=rule.parent_title, attributes=", ".join(referenced))
         )
         result = "the names of nodes in possible_owners or preferred_owners"
     for pair in (pairs[name] for pairs in attributes.stored.values() for name in referenced if name in pairs):
         drafts.report.mark_imported(pair.part, result)
 
 
-def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> list[tuple[str, int, str]]:
+def _scores(
+    drafts: DraftConfiguration, constraint: CibElement, attributes: NodeAttributes
+) -> list[tuple[str, int, str]]:
     """Return (node, score, role) for each node that a location constraint matches. Report unsupported rules."""
     constraint.accept()
     role, rules = constraint.take("role"), constraint.all("rule")
@@ -120,10 +131,10 @@ def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> 
     return found
 
 
-def choose_owners(drafts: Drafts, nodes: list[str]) -> None:
+def set_preferred_owners(drafts: DraftConfiguration, nodes: list[str]) -> None:
     """Convert each group's scores into preferred owners and failback. Call this after groups are merged."""
     for name, group in drafts.groups.items():
-        scores = {node: min(group.scores.get(node, 0), INFINITY) for node in nodes if node not in group.banned}
+        scores = {node: min(group.scores.get(node, 0), SCORE_INFINITY) for node in nodes if node not in group.banned}
         if group.banned and not scores:
             drafts.report.mark_changed(group.source, warning("import_nowhere", name=name))
         ranked = sorted(scores, key=lambda node: -scores[node])
@@ -133,7 +144,7 @@ def choose_owners(drafts: Drafts, nodes: list[str]) -> None:
         group.settings["preferred_owners"] = [*preferred]
         # Pacemaker fails back to a node if its score exceeds the current node's score plus the stickiness.
         returns = {
-            scores[better] > min(scores[worse] + group.stickiness, INFINITY)
+            scores[better] > min(scores[worse] + group.stickiness, SCORE_INFINITY)
             for better, worse in itertools.combinations([*preferred, ranked[-1]], 2)
         }
         if returns == {True}:

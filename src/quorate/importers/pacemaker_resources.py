@@ -4,29 +4,37 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import FALSE, INFINITY, TRUE, Pair, Pairs, parse_score, read_pairs
+from quorate.importers.cib_tree import CibElement
+from quorate.importers.cib_values import (
+    FALSE_VALUES,
+    SCORE_INFINITY,
+    TRUE_VALUES,
+    NvPair,
+    NvPairs,
+    parse_score,
+    read_nvpairs,
+)
 from quorate.importers.drafts import DraftGroup, parse_duration_ms, parse_unsigned, sanitize_name
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.pacemaker_types import ResourceBuilder
-from quorate.importers.report import ImportReport, Part
+from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK
 from quorate.model.resources.resource_type import NEVER_MS
 
-EQUIVALENT_META: Final = {
+EQUIVALENT_META_VALUES: Final = {
     "target-role": ("started", "promoted", "master"),
-    "is-managed": TRUE,
-    "maintenance": FALSE,
+    "is-managed": TRUE_VALUES,
+    "maintenance": FALSE_VALUES,
     "multiple-active": ("stop_start",),
     "priority": ("0",),
-    "allow-migrate": FALSE,
-    "critical": TRUE,
-    "collocated": TRUE,
-    "globally-unique": FALSE,
-    "interleave": (*TRUE, *FALSE),
-    "notify": (*TRUE, *FALSE),
-    "ordered": FALSE,
+    "allow-migrate": FALSE_VALUES,
+    "critical": TRUE_VALUES,
+    "collocated": TRUE_VALUES,
+    "globally-unique": FALSE_VALUES,
+    "interleave": (*TRUE_VALUES, *FALSE_VALUES),
+    "notify": (*TRUE_VALUES, *FALSE_VALUES),
+    "ordered": FALSE_VALUES,
     "clone-node-max": ("1",),
     "promoted-max": ("1",),
     "promoted-node-max": ("1",),
@@ -34,16 +42,16 @@ EQUIVALENT_META: Final = {
     "master-node-max": ("1",),
 }
 """Meta attribute values, in lowercase, that match Quorate's own behavior."""
-NEVER_CALLED: Final = {"meta-data", "methods", "validate-all", "reload", "reload-agent"}
+UNUSED_OPERATIONS: Final = {"meta-data", "methods", "validate-all", "reload", "reload-agent"}
 """Operations whose timeouts do not matter, because Quorate never calls them on a running resource."""
 CLONE_ACTIONS: Final = {"promote", "demote", "notify"}
 MIGRATION_ACTIONS: Final = {"migrate_to", "migrate_from"}
-STOP_FAILURES: Final = {"fence": "fence", "block": "hold"}
+STOP_ON_FAIL_ACTIONS: Final = {"fence": "fence", "block": "hold"}
 """Maps on-fail values to stop_failure_action values."""
 PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
-def add_meta(builder: ResourceBuilder, meta: Pairs, group: DraftGroup, nodes: int) -> None:
+def import_meta_attributes(builder: ResourceBuilder, meta: NvPairs, group: DraftGroup, nodes: int) -> None:
     """Import a primitive's meta attributes. Those that Quorate keeps per group are added to `group`.
 
     An inherited attribute is reported for each resource, because its effect can differ between them.
@@ -52,13 +60,15 @@ def add_meta(builder: ResourceBuilder, meta: Pairs, group: DraftGroup, nodes: in
     for pair in meta.values():
         number, time_ms = parse_score(pair.value), parse_duration_ms(pair.value)
         match pair.name:
-            case name if pair.value.lower() in EQUIVALENT_META.get(name, ()):
+            case name if pair.value.lower() in EQUIVALENT_META_VALUES.get(name, ()):
                 report.mark_unneeded(pair.part)
             case "target-role" if pair.value.lower() == "stopped":
                 report.mark_changed(pair.part, warning("import_stopped", name=builder.name))
             case "migration-threshold" if number is not None and number >= 0:
                 # Pacemaker moves a resource after this many failures. Earlier failures cause restarts.
-                builder.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < INFINITY else NEVER_MS)
+                builder.set_common(
+                    pair.part, "restart_threshold", number - 1 if 0 < number < SCORE_INFINITY else NEVER_MS
+                )
                 builder.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none expires
             case "failure-timeout" if time_ms is not None:
                 builder.set_common(pair.part, "restart_period_ms", time_ms)
@@ -77,7 +87,7 @@ def add_meta(builder: ResourceBuilder, meta: Pairs, group: DraftGroup, nodes: in
                 report.mark_skipped(pair.part)
 
 
-def _add_clone_meta(builder: ResourceBuilder, pair: Pair, group: DraftGroup, nodes: int) -> None:
+def _add_clone_meta(builder: ResourceBuilder, pair: NvPair, group: DraftGroup, nodes: int) -> None:
     report, replicated = builder.report, builder.manifest is not None and builder.manifest.is_replicated
     number = parse_score(pair.value)
     match pair.name:
@@ -97,7 +107,7 @@ def _add_clone_meta(builder: ResourceBuilder, pair: Pair, group: DraftGroup, nod
             report.mark_skipped(pair.part)
 
 
-def read_utilization(report: ImportReport, found: Pairs, *, used: bool) -> dict[str, int]:
+def read_utilization(report: ImportReport, found: NvPairs, *, used: bool) -> dict[str, int]:
     """Parse a node's or resource's utilization attributes. Ignore them unless the placement strategy `used` them."""
     amounts = {}
     for pair in found.values():
@@ -110,15 +120,15 @@ def read_utilization(report: ImportReport, found: Pairs, *, used: bool) -> dict[
     return amounts
 
 
-def add_operations(builder: ResourceBuilder, primitive: Primitive, default_timeout: Pair | None) -> None:
+def import_operations(builder: ResourceBuilder, primitive: Primitive, default_timeout: NvPair | None) -> None:
     """Import a primitive's operations: timeouts, monitor interval, and `on-fail` of the stop.
 
     `default_timeout` is the timeout for operations that have none, or that the resource does not list.
     """
-    report, timeouts = builder.report, dict[str, tuple[int, Part]]()
+    report, timeouts = builder.report, dict[str, tuple[int, SourceItem]]()
     for operation in primitive.operations():
         action = operation.take("name")
-        if action in NEVER_CALLED or not _is_called(builder, action):
+        if action in UNUSED_OPERATIONS or not _is_called(builder, action):
             report.mark_unused(operation, f"which resource {builder.name} does not use")
             continue
         if action not in {"start", "stop", "monitor"} or (action != "monitor" and action in timeouts):
@@ -149,13 +159,13 @@ def _is_called(builder: ResourceBuilder, action: str) -> bool:
     return action not in MIGRATION_ACTIONS or "migrate_to" in builder.draft.properties
 
 
-def _add_monitor(builder: ResourceBuilder, operation: Element) -> bool:
+def _add_monitor(builder: ResourceBuilder, operation: CibElement) -> bool:
     """Import the monitor interval. If that is impossible, report the operation and return False."""
     report = builder.report
     if builder.draft.type == REPLICATED_DISK:  # the type checks both replicas every second
         report.mark_unused(operation, f"which resource {builder.name} does not use")
         return False
-    level = read_pairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")
+    level = read_nvpairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")
     depth = parse_unsigned(level.value) if level is not None else 0
     interval_ms = parse_duration_ms(operation.take("interval", "0"))
     setting = "is_alive_poll_interval_ms" if depth else "looks_alive_poll_interval_ms"
@@ -174,22 +184,22 @@ def _add_monitor(builder: ResourceBuilder, operation: Element) -> bool:
     return builder.set_common(operation, setting, interval_ms)
 
 
-def _add_options(builder: ResourceBuilder, operation: Element, action: str) -> None:
-    operation.allow("enabled", *TRUE)
-    operation.allow("record-pending", *TRUE, *FALSE)
+def _add_options(builder: ResourceBuilder, operation: CibElement, action: str) -> None:
+    operation.allow("enabled", *TRUE_VALUES)
+    operation.allow("record-pending", *TRUE_VALUES, *FALSE_VALUES)
     operation.allow("start-delay", "0", "0s")
     operation.allow("interval", "0", "0s")
     if action != "stop":
         operation.allow("on-fail", "restart")
-    elif (reaction := operation.take("on-fail")) in STOP_FAILURES:
-        builder.set_common(operation, "stop_failure_action", STOP_FAILURES[reaction])
+    elif (reaction := operation.take("on-fail")) in STOP_ON_FAIL_ACTIONS:
+        builder.set_common(operation, "stop_failure_action", STOP_ON_FAIL_ACTIONS[reaction])
     elif reaction:
         builder.report.mark_changed(
             operation, warning("import_setting", setting=f"on-fail={reaction}", name=operation.title)
         )
 
 
-def _add_timeouts(builder: ResourceBuilder, timeouts: dict[str, tuple[int, Part]]) -> None:
+def _add_timeouts(builder: ResourceBuilder, timeouts: dict[str, tuple[int, SourceItem]]) -> None:
     if builder.has_agent:
         for action, (timeout_ms, part) in timeouts.items():
             if builder.set_property(part, f"{action}_timeout_ms", timeout_ms):

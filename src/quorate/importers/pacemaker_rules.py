@@ -10,9 +10,9 @@ import operator
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import INFINITY, Pairs, parse_score
-from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned, sanitize_name
+from quorate.importers.cib_tree import CibElement
+from quorate.importers.cib_values import SCORE_INFINITY, NvPairs, parse_score
+from quorate.importers.drafts import DraftConfiguration, parse_duration_ms, parse_unsigned, sanitize_name
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.model.base import MutableState
 from quorate.model.cluster.checks import parse_target
@@ -31,14 +31,14 @@ _TUNING: Final = ("attempts", "timeout", "interval", "debug")
 class NodeAttributes(MutableState):
     """The Pacemaker node attributes that location rules can test."""
 
-    stored: dict[str, Pairs]
+    stored: dict[str, NvPairs]
     """The attributes in the CIB, by node."""
     pings: dict[str, tuple[str, int]] = {}
     """For each ping attribute: its check, and its value if all hosts respond."""
     labels: dict[str, list[str]] = {}
     """The labels that groups need, each with its nodes."""
 
-    def add_ping(self, drafts: Drafts, element: Element, primitive: Primitive) -> None:
+    def add_ping(self, drafts: DraftConfiguration, element: CibElement, primitive: Primitive) -> None:
         """Convert an `ocf:pacemaker:ping` resource into a node check. `element` is the primitive or its clone."""
         report, given = drafts.report, primitive.parameters()
         hosts = given["host_list"].value.replace(",", " ").split() if "host_list" in given else []
@@ -63,7 +63,7 @@ class NodeAttributes(MutableState):
         element.accept()
         report.mark_imported(primitive.element, f"check {name}")
 
-    def check_of(self, rule: Element) -> str:
+    def equivalent_ping_check(self, rule: CibElement) -> str:
         """Return the name of the ping check that replaces a connectivity rule, or "" for any other rule."""
         for attribute, (check, best) in self.pings.items():
             if rule.take("score-attribute") == attribute:
@@ -79,20 +79,20 @@ class NodeAttributes(MutableState):
                 return check
         return ""
 
-    def matching_nodes(self, rule: Element) -> list[str] | None:
+    def matching_nodes(self, rule: CibElement) -> list[str] | None:
         """Return the nodes that match a rule, or None if the CIB alone cannot tell."""
         found = {node: self._evaluate(rule, node, {}) for node in self.stored}
         return None if None in found.values() else [node for node, holds in found.items() if holds]
 
-    def referenced_by(self, rule: Element) -> list[str]:
+    def referenced_by(self, rule: CibElement) -> list[str]:
         """Return the names of the CIB's permanent node attributes that a rule tests."""
         referenced = {one.take("attribute") for one in rule.walk() if one.tag == "expression"}
         return sorted(name for name in referenced if any(name in pairs for pairs in self.stored.values()))
 
-    def label_of(self, rule: Element, banned: list[str]) -> str:
+    def equivalent_label(self, rule: CibElement, banned: list[str]) -> str:
         """Return the node label that replaces a rule banning all nodes without one attribute value, or ""."""
         allowed = [node for node in self.stored if node not in banned]
-        for one in rule.all("expression") if parse_score(rule.take("score")) == -INFINITY else ():
+        for one in rule.all("expression") if parse_score(rule.take("score")) == -SCORE_INFINITY else ():
             name, value = one.take("attribute"), one.take("value").casefold()
             nodes = [n for n, pairs in self.stored.items() if name in pairs and pairs[name].value.casefold() == value]
             label = sanitize_name(f"{name}-{value}")
@@ -100,7 +100,7 @@ class NodeAttributes(MutableState):
                 return label
         return ""
 
-    def _evaluate(self, rule: Element, node: str, more: Mapping[str, str]) -> bool | None:
+    def _evaluate(self, rule: CibElement, node: str, more: Mapping[str, str]) -> bool | None:
         combine = {"and": all, "or": any}.get(rule.take("boolean-op", "and"))
         values = {name: pair.value for name, pair in self.stored[node].items()} | {"#uname": node, "#kind": "cluster"}
         known = {*values, *more, *self.referenced_by(rule)}
@@ -112,7 +112,7 @@ class NodeAttributes(MutableState):
         return None if combine is None or not results or None in results else combine(results)
 
 
-def _compare(expression: Element, values: Mapping[str, str], known: set[str]) -> bool | None:
+def _compare(expression: CibElement, values: Mapping[str, str], known: set[str]) -> bool | None:
     """Evaluate an expression. As in Pacemaker, a missing value is less than any other."""
     name, operation, wanted = (expression.take(word) for word in ("attribute", "operation", "value"))
     kind = expression.take("type", "string" if operation in {"eq", "ne"} else "integer")

@@ -10,10 +10,10 @@ from collections.abc import Callable, Mapping
 from pathlib import PurePosixPath
 from typing import Final
 
-from quorate.importers.cib_values import Pairs
+from quorate.importers.cib_values import NvPairs
 from quorate.importers.drafts import DraftResource, parse_unsigned
 from quorate.importers.pacemaker_primitives import Primitive
-from quorate.importers.report import ImportReport, Part
+from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.base import LocalValue
 from quorate.model.common_properties.resources import RESOURCE_PROPERTIES
 from quorate.model.problems import quoted, warning
@@ -24,15 +24,15 @@ from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.security.secret_rule import is_secret_name, secrets_in_text
 
-FindType = Callable[[str], Manifest | str]
+ResourceTypeLookup = Callable[[str], Manifest | str]
 """Returns the manifest of the named type, or the reason why this machine cannot use the type."""
 
-FILE_SYSTEMS: Final = {"ext4", "xfs", "btrfs", "nfs", "cifs"}
-DEVICE_OPTIONS: Final = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label": "LABEL"}
+SUPPORTED_FS_TYPES: Final = {"ext4", "xfs", "btrfs", "nfs", "cifs"}
+MOUNT_DEVICE_OPTIONS: Final = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label": "LABEL"}
 """The `mount` options that the Filesystem agent accepts for naming a device."""
 _CIFS_PASSWORD: Final = re.compile(r"(?:^|,)pass(?:word2?|wd)?=(?:,,|[^,])+|((?:^|,)user(?:name)?=[^,%]*)%[^,]+")
 """Matches a password in mount options. Two commas escape one. Old configurations use username=NAME%PASSWORD."""
-LIBVIRT: Final = "qemu:///system"
+LIBVIRT_SYSTEM_URI: Final = "qemu:///system"
 UMBRELLA_UNITS: Final = {
     "postgresql": "postgresql@15-main",
     "openvpn": "openvpn@NAME",
@@ -40,12 +40,12 @@ UMBRELLA_UNITS: Final = {
     "tor": "tor@default",
 }
 """Debian's umbrella units, which only start other units, each with the unit that runs the service."""
-INDEPENDENT_AGENTS: Final = {"Dummy", "Stateful"}
+STANDALONE_PACEMAKER_AGENTS: Final = {"Dummy", "Stateful"}
 """The agents of the provider `pacemaker` that work without Pacemaker."""
-COMMON: Final = {one.name: one for one in RESOURCE_PROPERTIES}
+COMMON_PROPERTIES: Final = {one.name: one for one in RESOURCE_PROPERTIES}
 
 
-class Conversion(LocalValue):
+class AgentConversion(LocalValue):
     """The mapping from an OCF agent and its parameters to a built-in resource type and its properties."""
 
     type: str
@@ -57,47 +57,49 @@ class Conversion(LocalValue):
     """The properties whose default differs between the agent and the type."""
 
 
-ADDRESS: Final = Conversion(
+IP_ADDRESS_CONVERSION: Final = AgentConversion(
     "ip_address",
     {"ip": "address", "ipv6addr": "address", "nic": "network", "cidr_netmask": "prefix_length"},
 )
-ROUTED_ADDRESS: Final = Conversion(
+ROUTED_ADDRESS_CONVERSION: Final = AgentConversion(
     "ip_address", {"ip": "address"}, {"nic": ("lo",), "cidr_netmask": ("32", "128")}, {"way": "routed"}
 )
 CLOUD_CONVERSIONS: Final = {
-    "azure-lb": Conversion("probe_port", {"port": "port"}, defaults={"port": 61000}),
-    "awsvip": Conversion("cloud_address", {"secondary_private_ip": "address"}, defaults={"provider": "aws-private"}),
-    "aws-vpc-move-ip": Conversion(
+    "azure-lb": AgentConversion("probe_port", {"port": "port"}, defaults={"port": 61000}),
+    "awsvip": AgentConversion(
+        "cloud_address", {"secondary_private_ip": "address"}, defaults={"provider": "aws-private"}
+    ),
+    "aws-vpc-move-ip": AgentConversion(
         "cloud_address",
         {"address": "address", "ip": "address", "routing_table": "route_tables"},
         defaults={"provider": "aws-route"},
     ),
 }
-FILE_SYSTEM: Final = Conversion(
+FILE_SYSTEM_CONVERSION: Final = AgentConversion(
     "file_system", {"device": "device", "directory": "mount_point", "fstype": "file_system", "options": "options"}
 )
-VOLUME_GROUP: Final = Conversion(
+VOLUME_GROUP_CONVERSION: Final = AgentConversion(
     "lvm_volume_group",
     {"volgrpname": "volume_group", "vgname": "volume_group"},
     {"exclusive": ("true", "yes", "1"), "vg_access_mode": ("system_id",), "activation_mode": ("exclusive",)},
 )
-MACHINE: Final = Conversion(
+VIRTUAL_DOMAIN_CONVERSION: Final = AgentConversion(
     "virtual_machine",
     {"config": "definition", "migrate_options": "migration_options"},
-    {"hypervisor": (LIBVIRT,), "force_stop": ("false", "no", "0")},
+    {"hypervisor": (LIBVIRT_SYSTEM_URI,), "force_stop": ("false", "no", "0")},
 )
-PGSQL: Final = Conversion(
+PGSQL_CONVERSION: Final = AgentConversion(
     "postgresql",
     {"pgdata": "data_folder", "pgport": "port", "pgdba": "user"},
     {"rep_mode": ("sync",)},
     {"data_folder": "/var/lib/pgsql/data", "take_over": True},
 )
-PGSQLMS: Final = Conversion(
+PGSQLMS_CONVERSION: Final = AgentConversion(
     "postgresql",
     {"pgdata": "data_folder", "datadir": "data_folder", "pgport": "port", "system_user": "user"},
     defaults={"data_folder": "/var/lib/pgsql/data", "take_over": True},
 )
-REDIS: Final = Conversion("redis", {"port": "port", "user": "user"})
+REDIS_CONVERSION: Final = AgentConversion("redis", {"port": "port", "user": "user"})
 
 
 class ResourceBuilder:
@@ -113,7 +115,7 @@ class ResourceBuilder:
         """True if an OCF agent runs the resource."""
         return self.draft.type.startswith(("ocf:", AGENT_TYPES))
 
-    def set_property(self, part: Part, name: str, value: PropertyValue) -> bool:
+    def set_property(self, part: SourceItem, name: str, value: PropertyValue) -> bool:
         """Set a property of the resource type and return True. If invalid, report `part` and return False."""
         if self.manifest is None:
             definition = PropertyDefinition(
@@ -132,7 +134,7 @@ class ResourceBuilder:
             return True
         if definition.kind is PropertyKind.INTEGER and isinstance(value, str) and parse_unsigned(value) is not None:
             value = int(value)
-        if self.manifest is not None and not self._fits(part, definition, value):
+        if self.manifest is not None and not self._validate(part, definition, value):
             return False
         self.draft.properties[name] = value
         if inside:
@@ -140,20 +142,20 @@ class ResourceBuilder:
         part.accept()
         return True
 
-    def set_common(self, part: Part, name: str, value: PropertyValue) -> bool:
+    def set_common(self, part: SourceItem, name: str, value: PropertyValue) -> bool:
         """Set a property that all resources have and return True. If invalid, report `part` and return False."""
-        if not self._fits(part, COMMON[name], value):
+        if not self._validate(part, COMMON_PROPERTIES[name], value):
             return False
         self.draft.settings[name] = value
         self.report.mark_imported(part, f"{name} of resource {self.name}")
         return True
 
-    def require_secret(self, part: Part, name: str) -> None:
+    def require_secret(self, part: SourceItem, name: str) -> None:
         """Declare a secret property without its value, and ask in the import report that it be supplied."""
         self.draft.secrets.append(name)
         self.report.mark_changed(part, warning("import_secret", secret=name, name=self.name))
 
-    def report_missing(self, part: Part) -> None:
+    def report_missing(self, part: SourceItem) -> None:
         """Report the properties that the type requires but the source lacks."""
         for one in self.manifest.properties if self.manifest is not None else ():
             applies = not one.only_with or self.draft.properties.get(one.only_with[0]) in one.only_with[1]
@@ -165,7 +167,7 @@ class ResourceBuilder:
                         part, warning("import_property_missing", property=one.name, name=self.name)
                     )
 
-    def _fits(self, part: Part, definition: PropertyDefinition, value: PropertyValue) -> bool:
+    def _validate(self, part: SourceItem, definition: PropertyDefinition, value: PropertyValue) -> bool:
         problems = check_value(definition, value, "")
         for problem in problems:
             self.report.mark_skipped(
@@ -174,21 +176,23 @@ class ResourceBuilder:
         return not problems
 
 
-def convert_primitive(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> ResourceBuilder | None:
+def convert_primitive(
+    report: ImportReport, find: ResourceTypeLookup, primitive: Primitive, name: str
+) -> ResourceBuilder | None:
     """Convert a non-promotable primitive into a resource. Report it and return None if no type fits."""
     element, agent, given = primitive.element, primitive.agent, primitive.parameters()
     match primitive.resource_class, primitive.provider:
-        case "ocf", "heartbeat" if conversion := _conversion(agent, given):
-            builder = _converted(report, find, name, conversion, given)
-            if conversion is MACHINE:
+        case "ocf", "heartbeat" if conversion := _find_conversion(agent, given):
+            builder = _apply_conversion(report, find, name, conversion, given)
+            if conversion is VIRTUAL_DOMAIN_CONVERSION:
                 _complete_machine(builder, primitive, given)
         case "ocf", _ if refusal := agent_refusal(agent):
             report.mark_skipped(
                 element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}")
             )
             return None
-        case "ocf", provider if provider != "pacemaker" or agent in INDEPENDENT_AGENTS:
-            builder = _with_agent(_empty(report, find, name, f"ocf:{provider}:{agent}", element), given)
+        case "ocf", provider if provider != "pacemaker" or agent in STANDALONE_PACEMAKER_AGENTS:
+            builder = _with_agent(_new_builder(report, find, name, f"ocf:{provider}:{agent}", element), given)
             if builder.manifest is not None and (promote := builder.manifest.find("promote")) and promote.default:
                 builder.draft.properties["promote"] = False  # Pacemaker promotes only instances of a promotable clone
         case "systemd" | "service" | "lsb" | "upstart", _:
@@ -210,15 +214,19 @@ def convert_primitive(report: ImportReport, find: FindType, primitive: Primitive
     return builder
 
 
-def convert_promotable(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> ResourceBuilder | None:
+def convert_promotable(
+    report: ImportReport, find: ResourceTypeLookup, primitive: Primitive, name: str
+) -> ResourceBuilder | None:
     """Convert a promotable clone's primitive into a replicated resource, or return None if no type fits."""
     element, given = primitive.element, primitive.parameters()
     match primitive.resource_class, primitive.provider, primitive.agent:
         case "ocf", "heartbeat", "pgsql" | "pgsqlms" as agent:
-            builder = _converted(report, find, name, PGSQL if agent == "pgsql" else PGSQLMS, given)
+            builder = _apply_conversion(
+                report, find, name, PGSQL_CONVERSION if agent == "pgsql" else PGSQLMS_CONVERSION, given
+            )
             report.mark_changed(element, warning("import_postgresql", name=name))
-        case "ocf", "heartbeat", "redis" if given.keys() <= REDIS.names.keys():
-            builder = _converted(report, find, name, REDIS, given)
+        case "ocf", "heartbeat", "redis" if given.keys() <= REDIS_CONVERSION.names.keys():
+            builder = _apply_conversion(report, find, name, REDIS_CONVERSION, given)
             report.mark_changed(element, warning("import_redis", name=name))
         case "ocf", "linbit" | "heartbeat", "drbd" if "drbd_resource" in given:
             for name_of_files in ("drbd_resource", "drbdconf"):
@@ -227,9 +235,9 @@ def convert_promotable(report: ImportReport, find: FindType, primitive: Primitiv
             report.mark_changed(
                 element, warning("import_drbd", name=name, resource=quoted(given["drbd_resource"].value))
             )
-            return _converted(report, find, name, Conversion(REPLICATED_DISK, {}), given)
+            return _apply_conversion(report, find, name, AgentConversion(REPLICATED_DISK, {}), given)
         case "ocf", provider, agent if isinstance(find(type_name := f"{AGENT_TYPES}{provider}:{agent}"), Manifest):
-            builder = _with_agent(_empty(report, find, name, type_name, element), given)
+            builder = _with_agent(_new_builder(report, find, name, type_name, element), given)
             report.mark_changed(element, warning("import_replicated_agent", name=name))
         case _:
             return None
@@ -239,38 +247,42 @@ def convert_promotable(report: ImportReport, find: FindType, primitive: Primitiv
     return builder
 
 
-def _conversion(agent: str, given: Pairs) -> Conversion | None:
+def _find_conversion(agent: str, given: NvPairs) -> AgentConversion | None:
     values = {name: pair.value for name, pair in given.items()}
     match agent:
         case "IPaddr2" if values.get("nic") == "lo" and "lvs_support" not in values:
-            return ROUTED_ADDRESS
+            return ROUTED_ADDRESS_CONVERSION
         case "IPaddr2" | "IPaddr" | "IPv6addr":
-            return ADDRESS
-        case "Filesystem" if values.get("fstype") in FILE_SYSTEMS:
-            return None if {"bind", "loop"} & {*values.get("options", "").split(",")} else FILE_SYSTEM
+            return IP_ADDRESS_CONVERSION
+        case "Filesystem" if values.get("fstype") in SUPPORTED_FS_TYPES:
+            return None if {"bind", "loop"} & {*values.get("options", "").split(",")} else FILE_SYSTEM_CONVERSION
         case "LVM" | "LVM-activate" if "lvname" not in values:
-            return VOLUME_GROUP
-        case "VirtualDomain" if values.get("hypervisor", LIBVIRT) == LIBVIRT and "config" in values:
-            return MACHINE
+            return VOLUME_GROUP_CONVERSION
+        case "VirtualDomain" if (
+            values.get("hypervisor", LIBVIRT_SYSTEM_URI) == LIBVIRT_SYSTEM_URI and "config" in values
+        ):
+            return VIRTUAL_DOMAIN_CONVERSION
         case _:
             return CLOUD_CONVERSIONS.get(agent)
 
 
-def _empty(report: ImportReport, find: FindType, name: str, type_name: str, part: Part) -> ResourceBuilder:
+def _new_builder(
+    report: ImportReport, find: ResourceTypeLookup, name: str, type_name: str, part: SourceItem
+) -> ResourceBuilder:
     found = find(type_name)
     if isinstance(found, str):
         report.mark_changed(part, warning("import_type_unusable", name=name, type=type_name, why=found))
     return ResourceBuilder(report, name, type_name, None if isinstance(found, str) else found)
 
 
-def _with_agent(builder: ResourceBuilder, given: Pairs) -> ResourceBuilder:
+def _with_agent(builder: ResourceBuilder, given: NvPairs) -> ResourceBuilder:
     for pair in given.values():
         builder.set_property(pair.part, pair.name, pair.value)
     return builder
 
 
-def _converted(
-    report: ImportReport, find: FindType, name: str, conversion: Conversion, given: Pairs
+def _apply_conversion(
+    report: ImportReport, find: ResourceTypeLookup, name: str, conversion: AgentConversion, given: NvPairs
 ) -> ResourceBuilder:
     manifest = find(conversion.type)
     assert isinstance(manifest, Manifest), "every machine has the built-in types"
@@ -282,8 +294,8 @@ def _converted(
         option, _, rest = value.partition(" ")
         if target == "prefix_length" and "." in value:
             target = "subnet_mask"
-        elif target == "device" and option in DEVICE_OPTIONS:
-            value = f"{DEVICE_OPTIONS[option]}={rest.strip()}"
+        elif target == "device" and option in MOUNT_DEVICE_OPTIONS:
+            value = f"{MOUNT_DEVICE_OPTIONS[option]}={rest.strip()}"
         elif target == "network" and ":" in value:
             value, _, label = value.partition(":")
             report.mark_changed(
@@ -296,7 +308,7 @@ def _converted(
     for pair in given.values():
         if pair.value in conversion.equivalent.get(pair.name, ()):
             report.mark_unneeded(pair.part)
-    if conversion is FILE_SYSTEM:
+    if conversion is FILE_SYSTEM_CONVERSION:
         options = str(builder.draft.properties.get("options", "")).split(",")
         if rights := [right for right in ("suid", "dev") if not {right, f"no{right}"} & {*options}]:
             added, previous = ",".join(f"no{right}" for right in rights), ",".join(rights)
@@ -306,7 +318,7 @@ def _converted(
     return builder
 
 
-def _complete_machine(builder: ResourceBuilder, primitive: Primitive, given: Pairs) -> None:
+def _complete_machine(builder: ResourceBuilder, primitive: Primitive, given: NvPairs) -> None:
     """Add a virtual machine's domain name and its live migration URI."""
     definition = given["config"]
     domain = PurePosixPath(definition.value).stem

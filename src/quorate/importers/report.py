@@ -33,7 +33,7 @@ class ImportResult(Value, frozen=True, kw_only=True):
     """The parts that were left out or changed their meaning, each with its line and advice."""
 
 
-State = Literal["unread", "overridden", "read", "closed"]
+ImportState = Literal["unread", "overridden", "read", "closed"]
 """How far the importer has handled a part of the source.
 
 - `unread`: not at all. The report lists the part as not carried over.
@@ -42,12 +42,12 @@ State = Literal["unread", "overridden", "read", "closed"]
 - `closed`: the part is reported with everything in it."""
 
 
-class TrackedPart:
+class BaseSourceItem:
     """The base class of CIB elements and keepalived statements, which tracks if they were imported."""
 
     def __init__(self, line: int) -> None:
         self.line = line
-        self.state: State = "unread"
+        self.state: ImportState = "unread"
 
     def accept(self) -> None:
         """Mark this source item as handled, without an entry in the import report."""
@@ -55,21 +55,21 @@ class TrackedPart:
             self.state = "read"
 
 
-class Part(Protocol):
+class SourceItem(Protocol):
     """An item of the configuration that is imported: a CIB element or a keepalived statement."""
 
     line: int
-    state: State
+    state: ImportState
 
     @property
     def title(self) -> str:
         """The item's label in the import report. It contains no secret."""
 
     @property
-    def holder(self) -> str:
+    def parent_title(self) -> str:
         """The label of the enclosing item in the import report."""
 
-    def parts(self) -> Sequence[Part]:
+    def parts(self) -> Sequence[SourceItem]:
         """Return the nested elements or statements."""
 
     def unread_details(self) -> Iterable[str]:
@@ -82,40 +82,40 @@ class Part(Protocol):
 class ImportReport:
     """Records for each item of a Pacemaker or keepalived configuration whether and how it was imported."""
 
-    def __init__(self, source: Part) -> None:
+    def __init__(self, source: SourceItem) -> None:
         self._source = source
         self._lines: list[ImportedLine] = []
         self._problems: list[tuple[int, Problem]] = []
-        self._unneeded: list[Part] = []
-        self._significant: set[Part] = set()
+        self._unneeded: list[SourceItem] = []
+        self._significant: set[SourceItem] = set()
         """The parts that were carried over or left out. Such a default can still be unneeded for another object."""
         source.accept()
 
-    def mark_imported(self, part: Part, result: str) -> None:
+    def mark_imported(self, part: SourceItem, result: str) -> None:
         """Record that a source item was imported. `result` describes what it became."""
         part.accept()
         self._significant.add(part)
         self._lines.append(ImportedLine(line=part.line, source=part.title, result=result))
 
-    def mark_unneeded(self, part: Part) -> None:
+    def mark_unneeded(self, part: SourceItem) -> None:
         """Record that a source item has no effect, or that Quorate behaves the same without it."""
         part.accept()
         self._unneeded.append(part)
 
-    def mark_unused(self, part: Part, why: str) -> None:
+    def mark_unused(self, part: SourceItem, why: str) -> None:
         """Record that a source item and its children had no effect in the original cluster, and why."""
         part.state = "closed"
         self._lines.append(ImportedLine(line=part.line, source=f"{part.title}, {why}"))
 
-    def mark_changed(self, part: Part, problem: Problem) -> None:
+    def mark_changed(self, part: SourceItem, problem: Problem) -> None:
         """Record a warning that a source item was imported with different behavior."""
         part.accept()
         self._problems.append((part.line, replace(problem, where=f"line {part.line}")))
 
-    def mark_skipped(self, part: Part, problem: Problem | None = None) -> None:
+    def mark_skipped(self, part: SourceItem, problem: Problem | None = None) -> None:
         """Record that a source item and its children were not imported. `problem` can give reason and advice."""
         self._significant.add(part)
-        self.mark_changed(part, problem or warning("import_setting", setting=part.title, name=part.holder))
+        self.mark_changed(part, problem or warning("import_setting", setting=part.title, name=part.parent_title))
         part.state = "closed"
 
     def problems(self) -> tuple[Problem, ...]:
@@ -127,7 +127,7 @@ class ImportReport:
         """Return the import's result: the configuration file, with `notes` and the report as a comment header."""
         problems = self.problems()
         needless = (
-            ImportedLine(line=one.line, source=f"{one.title} of {one.holder}")
+            ImportedLine(line=one.line, source=f"{one.title} of {one.parent_title}")
             for one in self._unneeded
             if one not in self._significant
         )
@@ -147,7 +147,7 @@ class ImportReport:
         text = write_file(configuration, [*clean, ""])
         return ImportResult(text=text, carried_over=imported, not_needed=unneeded, not_carried_over=problems)
 
-    def _report_rest(self, part: Part) -> None:
+    def _report_rest(self, part: SourceItem) -> None:
         match part.state:
             case "unread":
                 self.mark_skipped(part)
