@@ -21,8 +21,8 @@ from figures import exit_status, report_runs, sized
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
 from server_start import server_start_ms
 
@@ -57,7 +57,7 @@ def joins(scenario: Scenario, runs: int) -> list[float]:
         scenario.lab.power_on(3, program=None)
         time.sleep(1.0)
         began_s = boot_time_s()
-        scenario.lab.bootstrap(lambda _: None, PROGRAM).run(scenario.lab.machine(3))
+        scenario.lab.bootstrap(lambda _: None, CLI_ARGV).run(scenario.lab.machine(3))
         scenario.wait_until("node3 is up", lambda: _state(scenario, "node3") == "up", eager=True)
         found.append(boot_time_s() - began_s)  # includes the command that asks: about 0.3 s
         scenario.wait_until("all vote", lambda: scenario.has_voters_up(3), 60.0)
@@ -78,10 +78,10 @@ def cold(scenario: Scenario, runs: int, start_s: float) -> list[float]:
             scenario.lab.power_off(machine.name)
         time.sleep(2.0)
         scenario.record_path.unlink(missing_ok=True)
-        with probing(scenario.lab, TARGET, scenario.record_path):
+        with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
             began_s = boot_time_s()
             for machine in scenario.lab.plan.node_machines:
-                scenario.lab.power_on(machine.name, program=PROGRAM)
+                scenario.lab.power_on(machine.name, program=CLI_ARGV)
             scenario.wait_until("the group answers", lambda: bool(scenario.serving_node()), 60.0)
             found.append(boot_time_s() - began_s - start_s)
         scenario.wait_until("all vote", lambda: scenario.has_voters_up(3), 60.0)
@@ -95,7 +95,7 @@ def main() -> None:
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
     parser.add_argument("--runs", type=int, default=sized(5, 1))
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     profile = options.profile
     try:
         scenarios, up_s, voting_s = zip(*(formation(profile) for _ in range(options.runs)), strict=True)

@@ -22,15 +22,15 @@ from keepalived import SETTINGS
 from other_clusters import NODES, machines, outage_ms, require, run, start
 from placement_speed import World
 from quorate.lab import backends, failover_phases
-from quorate.lab.plan import CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT
-from quorate.lab.scenario import ADDRESS, PORT, Scenario, group_processes, prefer_own_programs
+from quorate.lab.plan import CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_MOUNT_POINT
+from quorate.lab.scenario import VIRTUAL_IP, WEB_SERVER_PORT, Scenario, group_processes, prepend_venv_to_path
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import ALL_INSTANCES
 from quorate.runtime.clock import boot_time_s
 
-HAPROXY = ("/usr/sbin/haproxy", "-db", "-f", f"{SHARED_POINT}/haproxy.cfg")
+HAPROXY = ("/usr/sbin/haproxy", "-db", "-f", f"{SHARED_MOUNT_POINT}/haproxy.cfg")
 CONFIGURATION = f"""
 global
   maxconn 200
@@ -38,7 +38,7 @@ defaults
   mode http
   timeout client 5s
 frontend web
-  bind :{PORT}
+  bind :{WEB_SERVER_PORT}
   http-request return status 200 content-type text/plain lf-string "%[hostname]"
 """
 FAILED_MS, GATEWAY_MS = 300.0, 1000.0
@@ -79,7 +79,7 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
     lab, cli = scenario.lab, partial(scenario.cli, 1)
     scenario.bring_up()
     program = ("--program", " ".join(HAPROXY), "user=root", "restart_threshold=0")
-    cli("add", "proxy", *program, "--instances", "all", "--address", f"{ADDRESS}/24")
+    cli("add", "proxy", *program, "--instances", "all", "--address", f"{VIRTUAL_IP}/24")
 
     def owner() -> str:
         return str(scenario.cli_json("group", "show", "proxy-address")["owner"])
@@ -124,10 +124,18 @@ def measure_keepalived(scenario: Scenario, runs: int) -> None:
     (lab.directory / SHARED_DIRECTORY / "settings").write_text(SETTINGS)
     for node in NODES:
         start(lab, node, *HAPROXY)
-        start(lab, node, "keepalived", "--dont-fork", "--log-console", "--vrrp", f"--use-file={SHARED_POINT}/settings")
+        start(
+            lab,
+            node,
+            "keepalived",
+            "--dont-fork",
+            "--log-console",
+            "--vrrp",
+            f"--use-file={SHARED_MOUNT_POINT}/settings",
+        )
     for _ in range(runs):
         time.sleep(5.0)  # the last node leaves the state FAULT
-        (owner,) = (node for node in NODES if run(lab, node, "ip", "address", "show", "to", ADDRESS))
+        (owner,) = (node for node in NODES if run(lab, node, "ip", "address", "show", "to", VIRTUAL_IP))
         failures.append(outage_ms(scenario, partial(kill_haproxy, scenario, owner)))
         start(lab, owner, *HAPROXY)
     report_runs("HAProxy fails for good [keepalived]", failures, "ms")
@@ -140,7 +148,7 @@ def main() -> None:
     runs = parser.parse_args().runs
     measure_decisions()
     require("HAProxy", ("haproxy",), "haproxy")
-    prefer_own_programs()
+    prepend_venv_to_path()
     has_peer = shutil.which("keepalived", path=backends.base_environment()["PATH"])
     for measure in (measure_quorate, *([measure_keepalived] if has_peer else [])) if runs else ():
         with machines("bench-copies") as scenario:

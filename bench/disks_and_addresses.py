@@ -28,7 +28,7 @@ from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
-from quorate.lab.type_check.trial_cluster import TrialCluster
+from quorate.lab.type_check.trial_cluster import FakeCluster
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.runtime.clock import boot_time_s
@@ -104,7 +104,7 @@ def disk_ms(kind: str, how: str) -> float:
 
 async def mounted(device: str, point: str, kind: str) -> HostedMounts:
     """Mount a file system as a resource host does."""
-    mounts = HostedMounts("bench", HandlesClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).handle)
+    mounts = HostedMounts("bench", HandlesClient("bench", None), lambda: True, lambda _: None, FakeCluster({}).handle)
     await mounts.mount(device, point, kind, "")
     return mounts
 

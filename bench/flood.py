@@ -26,8 +26,8 @@ import many_groups
 from figures import exit_status, report, report_runs, sized
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
 
 LAB = "flood"
 SLOWDOWN = 1.2
@@ -94,14 +94,14 @@ def take_over(scenario: Scenario, *, is_flooded: bool) -> float:
     lab = scenario.lab
     scenario.wait_until("three nodes vote", lambda: scenario.has_voters_up(3), TIMEOUT_S)
     if scenario.owner().name != "node2":
-        scenario.cli(1, "group", "move", GROUP, "--to", "node2", "--wait")
+        scenario.cli(1, "group", "move", GROUP_NAME, "--to", "node2", "--wait")
     with flood(lab) if is_flooded else contextlib.nullcontext():
         time.sleep(LEAD_S)
         began_s = lab.power_off(2)
         scenario.wait_until("another node answers", lambda: scenario.serving_node() not in {"", "node2"}, TIMEOUT_S)
         outage_ms = scenario.measure_outage(began_s).outage_ms
     print(f"  {'with' if is_flooded else 'without'} the flood: {outage_ms:.0f} ms", flush=True)
-    lab.power_on(2, program=PROGRAM)
+    lab.power_on(2, program=CLI_ARGV)
     return outage_ms
 
 
@@ -116,7 +116,7 @@ def measure(scenario: Scenario, groups: int, runs: int, profile: str) -> None:
         scenario.cli(1, "user", "certificate", viewer, "--role", "viewer", "--directory", str(directory / viewer))
         (directory / viewer / "requests.json").write_text(json.dumps(sent))
     logs = NodeLogs(directory)
-    with probing(scenario.lab, TARGET, scenario.record_path):
+    with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
         times_ms = [take_over(scenario, is_flooded=flooded) for flooded in (False, True) * runs]
     responses = Counter((directory / "viewer.log").read_text().splitlines())
     assert responses, "the flood has reached no node"
@@ -136,7 +136,7 @@ def main() -> None:
     parser.add_argument("--groups", type=int, default=sized(100, 3))
     parser.add_argument("--profile", choices=("default", "fast"), default="default")
     chosen = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     directory = default_directory(LAB)
     if directory.exists():
         destroy_lab(directory)

@@ -23,7 +23,7 @@ from quorate.core.authority.timings import PROFILES
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.scenario import Scenario, prefer_own_programs
+from quorate.lab.scenario import Scenario, prepend_venv_to_path
 
 LAB = "idle"
 NODES = {"node1": "coordinator", "node2": "owner of a group", "node3": "idle"}
@@ -88,7 +88,7 @@ def main() -> None:
     parser.add_argument("--profile", choices=("fast", "default"), default="default")
     parser.add_argument("--groups", type=int, default=sized(500, 3))
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     directory = default_directory(LAB)
     if directory.exists():
         destroy_lab(directory)

@@ -18,14 +18,14 @@ from figures import report_runs, sized
 from other_clusters import NODES, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT
-from quorate.lab.scenario import ADDRESS, PORT, WEB_SERVER, Scenario, group_processes
+from quorate.lab.plan import CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_MOUNT_POINT
+from quorate.lab.scenario import VIRTUAL_IP, WEB_SERVER_ARGV, WEB_SERVER_PORT, Scenario, group_processes
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 LAB: Final = "bench-keepalived"
 SETTINGS: Final = f"""
 vrrp_script server {{
-    script "/bin/bash -c ': </dev/tcp/127.0.0.1/{PORT}'"
+    script "/bin/bash -c ': </dev/tcp/127.0.0.1/{WEB_SERVER_PORT}'"
     interval 1
     user root
 }}
@@ -38,7 +38,7 @@ vrrp_instance web {{
     @node2 priority 150
     @node3 priority 100
     virtual_ipaddress {{
-        {ADDRESS}/24
+        {VIRTUAL_IP}/24
     }}
     track_script {{
         server
@@ -51,8 +51,10 @@ STOP: Final = read_script(__file__, "stop-keepalived")
 
 def boot(lab: Lab, node: str) -> None:
     """Start the web server and keepalived on a node."""
-    start(lab, node, *WEB_SERVER, "0.0.0.0", str(PORT))
-    start(lab, node, "keepalived", "--dont-fork", "--log-console", "--vrrp", f"--use-file={SHARED_POINT}/settings")
+    start(lab, node, *WEB_SERVER_ARGV, "0.0.0.0", str(WEB_SERVER_PORT))
+    start(
+        lab, node, "keepalived", "--dont-fork", "--log-console", "--vrrp", f"--use-file={SHARED_MOUNT_POINT}/settings"
+    )
 
 
 def measure(scenario: Scenario, fault: Callable[[str], object]) -> float:
@@ -60,7 +62,7 @@ def measure(scenario: Scenario, fault: Callable[[str], object]) -> float:
     lab = scenario.lab
 
     def owners() -> list[str]:
-        return [node for node in NODES if run(lab, node, "ip", "address", "show", "to", ADDRESS)]
+        return [node for node in NODES if run(lab, node, "ip", "address", "show", "to", VIRTUAL_IP)]
 
     time.sleep(3.0)  # a node that has just started cannot take over yet
     scenario.wait_until("one node has the address", lambda: len(owners()) == 1)

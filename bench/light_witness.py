@@ -16,8 +16,8 @@ from figures import exit_status, report, report_runs, sized
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LabError, default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, PROBE_TARGET, Scenario, prepend_venv_to_path
 from server_start import server_start_ms
 
 LAB = "bench-light"
@@ -53,7 +53,7 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
             victim = home if owner else next(m.name for m in scenario.lab.plan.node_machines if m.name != home)
             time.sleep(1.0)
             scenario.record_path.unlink(missing_ok=True)
-            with probing(scenario.lab, TARGET, scenario.record_path):
+            with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
                 time.sleep(0.3)
                 began_s = scenario.lab.power_off(victim)
                 if owner:
@@ -63,8 +63,8 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
                 time.sleep(0.5)
             probes = outages.read_probes(scenario.record_path)
             both += len(outages.find_split_brain(probes))
-            found.append(max(0.0, outages.longest_ms(probes) - start_ms))
-            scenario.lab.power_on(victim, program=PROGRAM)
+            found.append(max(0.0, outages.longest_outage_ms(probes) - start_ms))
+            scenario.lab.power_on(victim, program=CLI_ARGV)
             scenario.wait_until("either may go on alone", lambda: settled(scenario), 60.0)
     finally:
         destroy_lab(directory)
@@ -77,7 +77,7 @@ def main() -> None:
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
     parser.add_argument("--runs", type=int, default=sized(5, 1))
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     for name, owner in (("owner of the group loses power", True), ("the other node loses power", False)):
         values, both = measure(options.profile, options.runs, owner=owner)
         report_runs(f"light witness, {name} [{options.profile}]", values, "ms")

@@ -20,7 +20,7 @@ from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.cluster_start import wait_for_idle_cpu
 from quorate.lab.plan import default_directory
-from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.scenario import CLI_ARGV, Scenario
 from quorate.runtime.clock import boot_time_s
 
 LAB = "bench"
@@ -87,7 +87,7 @@ def measure(scenario: Scenario, groups: int, profile: str, runs: int) -> None:
     lost = len(range(1, groups, NODES))
     times = [take_over(scenario, lost)]
     for _ in range(runs - 1):
-        scenario.lab.power_on(2, program=PROGRAM)
+        scenario.lab.power_on(2, program=CLI_ARGV)
         scenario.wait_until("three nodes vote", lambda: scenario.has_voters_up(NODES), TIMEOUT_S)
         time.sleep(2.0)
         move_back(scenario, groups, lost)

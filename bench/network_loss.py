@@ -21,7 +21,7 @@ from figures import exit_status, report_runs, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.scenario import Scenario, prefer_own_programs
+from quorate.lab.scenario import Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
@@ -56,7 +56,7 @@ def main() -> None:
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
     parser.add_argument("--runs", type=int, default=sized(6, 1))
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     directory = default_directory(LAB)
     if directory.exists():
         destroy_lab(directory)

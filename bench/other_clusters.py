@@ -15,8 +15,8 @@ from figures import LEFT_OUT
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import TARGET, Scenario
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import PROBE_TARGET, Scenario
 
 NODES: Final = ("node1", "node2", "node3")
 TIMEOUT_S: Final = 120.0
@@ -68,13 +68,13 @@ def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
         return probes[-1].ok and any(not one.ok or one.node != probes[0].node for one in probes)
 
     scenario.record_path.unlink(missing_ok=True)
-    with probing(scenario.lab, TARGET, scenario.record_path):
+    with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
         time.sleep(0.3)
         pause_at_random(1.0)
         act()
         scenario.wait_until("the web server answers again", answers_again, TIMEOUT_S)
         time.sleep(0.5)
-    return outages.longest_ms(outages.read_probes(scenario.record_path))
+    return outages.longest_outage_ms(outages.read_probes(scenario.record_path))
 
 
 def first_answer_ms(scenario: Scenario, silence_s: float) -> float:
@@ -88,7 +88,7 @@ def first_answer_ms(scenario: Scenario, silence_s: float) -> float:
         ]
 
     scenario.record_path.unlink(missing_ok=True)
-    with probing(scenario.lab, TARGET, scenario.record_path):
+    with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
         time.sleep(0.5)
         scenario.lab.partition_all()
         time.sleep(silence_s)

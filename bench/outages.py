@@ -20,8 +20,8 @@ from figures import exit_status, report, report_runs, sized
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.node.sentinel.processes import STEADY_S
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -63,7 +63,7 @@ class Bench:
     def place(self, name: str) -> None:
         """Move the group to this node if it is elsewhere, and wait a moment."""
         if self.scenario.owner().name != name:
-            self.scenario.cli(1, "group", "move", GROUP, "--to", name, "--wait")
+            self.scenario.cli(1, "group", "move", GROUP_NAME, "--to", name, "--wait")
         time.sleep(0.7)
 
     def whole(self) -> None:
@@ -75,7 +75,7 @@ class Bench:
         """Run one action while the prober runs. Return the longest outage in milliseconds."""
         path = self.scenario.record_path
         path.unlink(missing_ok=True)
-        with probing(self.scenario.lab, TARGET, path):
+        with run_prober(self.scenario.lab, PROBE_TARGET, path):
             time.sleep(0.3)
             began_s = act()
             if online:
@@ -83,7 +83,7 @@ class Bench:
             time.sleep(settle_s)
         probes = outages.read_probes(path)
         self.both += len(outages.find_split_brain(probes))
-        return outages.longest_ms(probes)
+        return outages.longest_outage_ms(probes)
 
     def say(
         self, name: str, values: list[float], target_ms: float, *, is_takeover: bool = False, beyond_start: bool = True
@@ -107,7 +107,7 @@ class Bench:
             if (self.leader() == owner) != leader:
                 continue
             found.append(self.probe(lambda o=owner: lab.power_off(o)))  # type: ignore[misc]
-            lab.power_on(owner, program=PROGRAM)
+            lab.power_on(owner, program=CLI_ARGV)
             self.whole()
         return found
 
@@ -130,7 +130,7 @@ class Bench:
 
             def act(target: str = target) -> float:
                 began_s = boot_time_s()
-                self.scenario.cli(1, "group", "move", GROUP, "--to", target)
+                self.scenario.cli(1, "group", "move", GROUP_NAME, "--to", target)
                 return began_s
 
             found.append(self.probe(act))
@@ -148,7 +148,7 @@ class Bench:
         found = []
         for _ in range(self.runs):
             for verb in ("stop", "start"):  # resets the failure counts
-                self.scenario.cli(1, "group", verb, GROUP, "--wait")
+                self.scenario.cli(1, "group", verb, GROUP_NAME, "--wait")
             time.sleep(0.7)
             found.append(self.probe(act))
         return found
@@ -186,7 +186,7 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--only", default="power,leader,cut,move,crash,service,network")
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     wanted = options.only.split(",")
     takeover_ms = TAKEOVER_MS[options.profile]
     bench = Bench(options.profile, options.runs)

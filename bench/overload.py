@@ -34,8 +34,8 @@ from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.node.config.paths import FilePaths
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseReader
@@ -101,7 +101,7 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
         logs = NodeLogs(directory)
         with contextlib.ExitStack() as stack:
             with first_in_line():
-                stack.enter_context(probing(scenario.lab, TARGET, scenario.record_path))
+                stack.enter_context(run_prober(scenario.lab, PROBE_TARGET, scenario.record_path))
             stack.enter_context(busy_programs(loops, seconds + ROOM_S))
             rest = LeaseWatch(scenario.lab)
             with rest.running():
@@ -109,7 +109,7 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
             before = logs.stops()
             began_s = scenario.lab.power_off(owner)
             if nodes == 1:
-                scenario.lab.power_on(owner, program=PROGRAM)
+                scenario.lab.power_on(owner, program=CLI_ARGV)
             with contextlib.suppress(Exception):  # the figures show this failure
                 scenario.wait_online(began_s, ROOM_S / 2)
             time.sleep(seconds / 2)
@@ -158,7 +158,7 @@ def main() -> None:
         problems.append(f"--seconds {options.seconds:g}: give more than 0 and at most {MAX_SECONDS:.0f} seconds")
     if problems:
         parser.error("; ".join(problems))
-    prefer_own_programs()
+    prepend_venv_to_path()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # also ends the loops and removes the lab
     for nodes in sizes:
         measure(int(nodes), options.profile, options.seconds, options.loops)

@@ -34,8 +34,8 @@ import writes
 from figures import report, report_runs, sized
 from other_clusters import NODES, TIMEOUT_S, first_answer_ms, machines, outage_ms, require, run, start
 from quorate.lab import backends
-from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_DIRECTORY, SHARED_POINT
-from quorate.lab.scenario import ADDRESS, GROUP, PORT, WEB_SERVER, Scenario
+from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_DIRECTORY, SHARED_MOUNT_POINT
+from quorate.lab.scenario import GROUP_NAME, VIRTUAL_IP, WEB_SERVER_ARGV, WEB_SERVER_PORT, Scenario
 from quorate.runtime.shell_scripts import read_script, shell_command
 from server_start import server_start_ms
 
@@ -67,9 +67,11 @@ SHORT_TOKEN: Final = "token: 1000\n    token_coefficient: 0"
 
 FENCE_AGENT: Final = read_script(__file__, "fence-agent")
 
-SERVER_AGENT: Final = read_script(__file__, "server-agent", WEB_SERVER=" ".join(WEB_SERVER), ADDRESS=ADDRESS, PORT=PORT)
+SERVER_AGENT: Final = read_script(
+    __file__, "server-agent", WEB_SERVER=" ".join(WEB_SERVER_ARGV), ADDRESS=VIRTUAL_IP, PORT=WEB_SERVER_PORT
+)
 
-BOOT: Final = read_script(__file__, "boot-pacemaker", SHARED_POINT=SHARED_POINT)
+BOOT: Final = read_script(__file__, "boot-pacemaker", SHARED_POINT=SHARED_MOUNT_POINT)
 
 CONFIGURATION: Final = f"""
 <configuration>
@@ -83,10 +85,10 @@ CONFIGURATION: Final = f"""
     <primitive id="fence" class="stonith" type="fence_bench"><instance_attributes id="fence-settings">
       <nvpair id="fence-nodes" name="pcmk_host_list" value="{" ".join(NODES)}"/>
     </instance_attributes></primitive>
-    <group id="{GROUP}">
+    <group id="{GROUP_NAME}">
       <primitive id="address" class="ocf" provider="heartbeat" type="IPaddr2">
         <instance_attributes id="address-settings">
-          <nvpair id="address-ip" name="ip" value="{ADDRESS}"/>
+          <nvpair id="address-ip" name="ip" value="{VIRTUAL_IP}"/>
           <nvpair id="address-prefix" name="cidr_netmask" value="24"/>
         </instance_attributes>
       </primitive>
@@ -109,12 +111,14 @@ class Pacemaker:
         for machine in self._lab.plan.node_machines:
             links = [f"ring{n}_addr: {network.address(machine.host)}" for n, network in enumerate(CLUSTER_NETWORKS)]
             nodes += "\n".join(("node {", f"name: {machine.name}", f"nodeid: {machine.number}", *links, "}\n"))
-        (self._shared / "corosync.conf").write_text(COROSYNC.format(shared=SHARED_POINT, nodes=nodes, token=token))
+        (self._shared / "corosync.conf").write_text(
+            COROSYNC.format(shared=SHARED_MOUNT_POINT, nodes=nodes, token=token)
+        )
         for name, text in (("fence/fence_bench", FENCE_AGENT), ("ocf/bench/server", SERVER_AGENT)):
             (self._shared / name).parent.mkdir(parents=True)
             (self._shared / name).write_text(f"#!/bin/sh\n{text}\n")
             (self._shared / name).chmod(0o755)
-        self._run("corosync-keygen", "--key-file", f"{SHARED_POINT}/key")
+        self._run("corosync-keygen", "--key-file", f"{SHARED_MOUNT_POINT}/key")
 
     def form(self) -> float:
         """Start three nodes and the web server. Return the seconds until all nodes were online."""
@@ -231,7 +235,7 @@ class Pacemaker:
     def _add(self, configuration: str) -> None:
         """Add objects to the configuration, and wait until Pacemaker has nothing left to do."""
         (self._shared / "added.xml").write_text(configuration)
-        self._run("cibadmin", "--modify", "--scope", "configuration", "--xml-file", f"{SHARED_POINT}/added.xml")
+        self._run("cibadmin", "--modify", "--scope", "configuration", "--xml-file", f"{SHARED_MOUNT_POINT}/added.xml")
         self._settle()
 
     def _settle(self) -> None:
@@ -239,14 +243,14 @@ class Pacemaker:
         self._run("crm_resource", "--wait")
 
     def _request_move(self, node: str) -> None:
-        self._run("crm_resource", "--resource", GROUP, "--move", "--node", node)
+        self._run("crm_resource", "--resource", GROUP_NAME, "--move", "--node", node)
 
     def _place(self, node: str) -> None:
         """Move the group to this node if it is elsewhere, and remove the constraint that a move leaves."""
-        if node not in self._run("crm_resource", "--resource", GROUP, "--locate"):
+        if node not in self._run("crm_resource", "--resource", GROUP_NAME, "--locate"):
             self._request_move(node)
             self._settle()
-        self._run("crm_resource", "--resource", GROUP, "--clear")
+        self._run("crm_resource", "--resource", GROUP_NAME, "--clear")
         time.sleep(0.7)
 
     def _nodes(self) -> list[str]:
@@ -284,7 +288,9 @@ def write_on_node(count: int) -> None:
 
     def change() -> None:
         number = next(numbers)
-        group = ctypes.c_void_p(library.string2xml(f'<group id="{GROUP}" description="change {number}"/>'.encode()))
+        group = ctypes.c_void_p(
+            library.string2xml(f'<group id="{GROUP_NAME}" description="change {number}"/>'.encode())
+        )
         code = library.cib_internal_op(
             connection, b"cib_modify", None, b"resources", group, None, wait_for_answer, None
         )

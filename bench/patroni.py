@@ -18,7 +18,7 @@ from servers.postgresql_programs import PROGRAMS
 
 from figures import sized
 from other_clusters import NODES, TIMEOUT_S, machines, pause_at_random, require, run, start
-from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT
+from quorate.lab.plan import CLIENT_MACHINE_NAME, CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_MOUNT_POINT
 from quorate.lab.scenario import Scenario
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -32,7 +32,7 @@ PROFILES: Final = {
 """The times of Patroni in seconds: its defaults, and the smallest values that its documentation allows."""
 HOME: Final = "/var/lib/quorate/patroni"
 """The folder for the data. A lab machine keeps only /var/lib/quorate when it loses power."""
-BOOT: Final = read_script(__file__, "boot-patroni", HOME=HOME, SHARED_POINT=SHARED_POINT)
+BOOT: Final = read_script(__file__, "boot-patroni", HOME=HOME, SHARED_POINT=SHARED_MOUNT_POINT)
 
 
 class Patroni(Database):
@@ -40,12 +40,12 @@ class Patroni(Database):
 
     def __init__(self, scenario: Scenario, profile: str, runs: int) -> None:
         lab = self._lab = scenario.lab
-        hosts = {name: CLIENT_NETWORK.address(lab.machine(name).host) for name in (CLIENT, *NODES)}
+        hosts = {name: CLIENT_NETWORK.address(lab.machine(name).host) for name in (CLIENT_MACHINE_NAME, *NODES)}
         super().__init__(scenario, f"Patroni, {profile}", runs, ",".join(hosts[node] for node in NODES))
         self._times = PROFILES[profile]
-        etcd = f"{hosts[CLIENT]}:2379"
+        etcd = f"{hosts[CLIENT_MACHINE_NAME]}:2379"
         urls = (f"--listen-client-urls=http://{etcd}", f"--advertise-client-urls=http://{etcd}")
-        start(lab, CLIENT, "etcd", "--data-dir=/var/lib/quorate/etcd", *urls)
+        start(lab, CLIENT_MACHINE_NAME, "etcd", "--data-dir=/var/lib/quorate/etcd", *urls)
         for node in NODES:
             (lab.directory / SHARED_DIRECTORY / f"{node}.yml").write_text(
                 json.dumps(self._settings(node, hosts[node], etcd))
@@ -103,7 +103,14 @@ class Patroni(Database):
         }
 
     def _command(self, *words: str) -> str:
-        return run(self._lab, CLIENT, "patronictl", "--config-file", f"{SHARED_POINT}/{NODES[0]}.yml", *words)
+        return run(
+            self._lab,
+            CLIENT_MACHINE_NAME,
+            "patronictl",
+            "--config-file",
+            f"{SHARED_MOUNT_POINT}/{NODES[0]}.yml",
+            *words,
+        )
 
     def _members(self, role: str) -> list[str]:
         """Return the nodes on which PostgreSQL runs with this role."""

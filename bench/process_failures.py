@@ -38,8 +38,8 @@ from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LabError, default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
 
 LAB: Final = "drills"
@@ -96,12 +96,12 @@ def allowed_ms(kind: str, hurt: Sequence[Hurt], bound_ms: float, hang_ms: float)
     Only the host and the sentinel of the owner hold or end the resources that clients use.
     """
     if kind != "owner":
-        return outages.THRESHOLD_MS
+        return outages.OUTAGE_THRESHOLD_MS
     if any(role == "sentinel" for role, _ in hurt):
         return bound_ms + SLACK_MS
     if ("host", "kill") in hurt:
         return START_MS + (hang_ms if ("service", "stop") in hurt else 0.0)
-    return outages.THRESHOLD_MS
+    return outages.OUTAGE_THRESHOLD_MS
 
 
 class Soak:
@@ -128,9 +128,9 @@ class Soak:
         try:
             for machine in self.lab.plan.node_machines:
                 if "sentinel" not in backends.processes_by_role(self.lab.backend.processes(machine)):
-                    self.lab.bootstrap(lambda _: None, PROGRAM).run(machine)
+                    self.lab.bootstrap(lambda _: None, CLI_ARGV).run(machine)
             status = self.scenario.cli_json("status")
-            group = self.scenario.cli_json("group", "show", GROUP)
+            group = self.scenario.cli_json("group", "show", GROUP_NAME)
         except LabError:
             return False
         store, nodes = status["store"], status["nodes"]
@@ -146,12 +146,12 @@ class Soak:
         if len(names) == 2:
             holder = str(self.scenario.cli_json("quorum", "show")["holder"])
             if self.scenario.owner().name != holder:
-                self.scenario.cli(1, "group", "move", GROUP, "--to", holder, "--wait")
+                self.scenario.cli(1, "group", "move", GROUP_NAME, "--to", holder, "--wait")
             return {"owner": holder}
         coordinator = str(self.scenario.cli_json("status")["coordinator"])
         if self.scenario.owner().name == coordinator:
             other = next(name for name in names if name != coordinator)
-            self.scenario.cli(1, "group", "move", GROUP, "--to", other, "--wait")
+            self.scenario.cli(1, "group", "move", GROUP_NAME, "--to", other, "--wait")
         owner = self.scenario.owner().name
         (third,) = {*names} - {owner, coordinator}
         return {"owner": owner, "coordinator": coordinator, "third": third}
@@ -162,7 +162,7 @@ class Soak:
         path = self.scenario.record_path
         path.unlink(missing_ok=True)
         watch, broken = ProcessWatch(self.lab), []
-        with probing(self.lab, TARGET, path), watch.running():
+        with run_prober(self.lab, PROBE_TARGET, path), watch.running():
             time.sleep(0.3)
             began_s = self._hurt(node, hurt)
             time.sleep(self.hold_s)
@@ -217,7 +217,7 @@ def main() -> int:
     parser.add_argument("--two-nodes", action="store_true", help="use two nodes and a quorum storage")
     parser.add_argument("--keep", action="store_true", help="do not delete the lab at the end")
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     kinds = ["owner"] if options.two_nodes else options.nodes.split(",")
     every = tuple(hurts(storage=options.two_nodes))
     wanted = [(kind, hurt) for kind in kinds for hurt in every if options.only in what(hurt)]

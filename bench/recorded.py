@@ -19,8 +19,8 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster
 from figures import exit_status, report, sized
 from other_clusters import NODES
 from quorate.lab import outages
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, TARGET, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import GROUP_NAME, PROBE_TARGET, prepend_venv_to_path
 from silences import new_cluster
 
 FAULT_S = 5.0
@@ -62,7 +62,7 @@ def faults(cluster: Cluster) -> dict[str, Callable[[], object]]:
 
 def recorded(cluster: Cluster) -> tuple[float, int]:
     """Return the downtime of the web server in milliseconds, and the number of incidents."""
-    (group,) = (one for one in listed(cluster, "node1", "groups", "availability") if one["group"] == GROUP)
+    (group,) = (one for one in listed(cluster, "node1", "groups", "availability") if one["group"] == GROUP_NAME)
     return 1000 * group["interrupted_s"], len(listed(cluster, "node1", "incidents", "incident", "list"))
 
 
@@ -71,7 +71,7 @@ def compare(cluster: Cluster, name: str, fault: Callable[[], object]) -> None:
     scenario = cluster.scenario
     before_ms, known = recorded(cluster)
     scenario.record_path.unlink(missing_ok=True)
-    with probing(cluster.lab, TARGET, scenario.record_path):
+    with run_prober(cluster.lab, PROBE_TARGET, scenario.record_path):
         time.sleep(0.5)
         fault()
         time.sleep(0.0 if name.startswith("drill") else FAULT_S)
@@ -96,9 +96,9 @@ def main() -> None:
     parser.add_argument("--profile", default="default")
     parser.add_argument("--only", default=sized("", "drill crash,killed sentinel"))
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     with new_cluster(options.profile, systemd=True) as cluster:
-        cluster.scenario.cli(1, "group", "set", GROUP, "failover_threshold=1000")
+        cluster.scenario.cli(1, "group", "set", GROUP_NAME, "failover_threshold=1000")
         time.sleep(RECORDING_S)
         for name, fault in faults(cluster).items():
             if any(word in name for word in options.only.split(",")):

@@ -28,9 +28,15 @@ from figures import exit_status, report, report_runs, sized
 from other_clusters import start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT, default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
+from quorate.lab.plan import (
+    CLIENT_MACHINE_NAME,
+    CLIENT_NETWORK,
+    SHARED_DIRECTORY,
+    SHARED_MOUNT_POINT,
+    default_directory,
+)
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
@@ -99,7 +105,7 @@ class Database(ABC):
         lab, owner = self._scenario.lab, self._owner()
         for machine in (one for one in lab.plan.node_machines if one.name != owner):
             source = f"host={CLIENT_NETWORK.address(machine.host)} user=postgres"
-            start(lab, CLIENT, f"{PROGRAMS}/psql", "-X", source, "-c", "SELECT pg_sleep(60) FROM report")
+            start(lab, CLIENT_MACHINE_NAME, f"{PROGRAMS}/psql", "-X", source, "-c", "SELECT pg_sleep(60) FROM report")
         time.sleep(1.0)
         self._query("BEGIN; LOCK report; COMMIT; INSERT INTO report VALUES (1)")
         lab.power_off(owner)
@@ -113,7 +119,7 @@ class Database(ABC):
         if act == self.crash:
             self._forget_failures()
         self._until_whole()
-        with probing(lab, f"{hosts or self._hosts}:5432", self._record, program=database_prober.__name__):
+        with run_prober(lab, f"{hosts or self._hosts}:5432", self._record, program=database_prober.__name__):
             time.sleep(1.0)
             began_s = boot_time_s()
             act()
@@ -187,14 +193,14 @@ class Quorate(Database):
         """Report how long a move interrupts the clients of PgBouncer."""
         lab = self._scenario.lab
         (lab.directory / SHARED_DIRECTORY / "pgbouncer.ini").write_text(PGBOUNCER)
-        start(lab, CLIENT, "pgbouncer", "--user", "postgres", f"{SHARED_POINT}/pgbouncer.ini")
+        start(lab, CLIENT_MACHINE_NAME, "pgbouncer", "--user", "postgres", f"{SHARED_MOUNT_POINT}/pgbouncer.ini")
         pauses_ms = [self._pause_ms(self.move, "127.0.0.1") for _ in range(self._runs)]
         report_runs(f"planned move behind PgBouncer [{self._profile}]", pauses_ms, "ms", POOLED_MOVE_MS)
 
     def measure_access(self) -> None:
         """Report how many sessions of writers a change of `access` ends."""
         sessions = "SELECT pid FROM pg_stat_activity WHERE query LIKE 'INSERT%'"
-        with probing(self._scenario.lab, f"{ADDRESS}:5432", self._record, program=database_prober.__name__):
+        with run_prober(self._scenario.lab, f"{ADDRESS}:5432", self._record, program=database_prober.__name__):
             time.sleep(1.0)
             before, rules = (
                 set(self._query(sessions).split()),
@@ -222,7 +228,7 @@ class Quorate(Database):
 
     @override
     def _switch_on(self, node: str) -> None:
-        self._scenario.lab.power_on(node, program=PROGRAM)
+        self._scenario.lab.power_on(node, program=CLI_ARGV)
 
     @override
     def _until_whole(self) -> None:
@@ -239,7 +245,7 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--only", default="move,crash,power,reader,pgbouncer,access")
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     power_ms, wanted = POWER_MS[options.profile], options.only.split(",")
     try:
         database = Quorate(options.profile, options.runs)

@@ -6,7 +6,7 @@ import socket
 import subprocess
 import time
 
-from quorate.lab.scenario import WEB_SERVER
+from quorate.lab.scenario import WEB_SERVER_ARGV
 
 
 def server_start_ms() -> float:
@@ -15,7 +15,7 @@ def server_start_ms() -> float:
     for attempt in range(3):
         port = 18080 + attempt
         began = time.monotonic()
-        process = subprocess.Popen([*WEB_SERVER, "127.0.0.1", str(port)])
+        process = subprocess.Popen([*WEB_SERVER_ARGV, "127.0.0.1", str(port)])
         try:
             while True:
                 try:

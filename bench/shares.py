@@ -21,8 +21,8 @@ from figures import exit_status, report_runs, sized
 from quorate.lab import backends, failover_phases, outages
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import Scenario, prepend_venv_to_path
 from quorate.lab.shared_disks import SharedDisks, disk_path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -105,7 +105,7 @@ def move(scenario: Scenario, record: Path) -> Move:
     """Move the group to the other node while the client writes."""
     record.unlink(missing_ok=True)
     options = ("--file", f"{DIRECTORY}/written")
-    with probing(scenario.lab, f"{ADDRESS}:2049", record, options, "quorate.lab.probes.nfs_prober"):
+    with run_prober(scenario.lab, f"{ADDRESS}:2049", record, options, "quorate.lab.probes.nfs_prober"):
         scenario.wait_until("the client writes", lambda: sum(probe.ok for probe in outages.read_probes(record)) > 10)
         began_s = boot_time_s()
         scenario.cli(1, "group", "move", GROUP, "--wait")
@@ -132,7 +132,7 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--grace-s", type=int, default=5)
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     directory = default_directory(LAB)
     if directory.exists():
         destroy_lab(directory)

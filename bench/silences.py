@@ -23,7 +23,7 @@ from other_clusters import NODES, TIMEOUT_S, first_answer_ms
 from quorate.files.cgroups import cgroup_directory_of, is_frozen
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.scenario import Scenario, prefer_own_programs
+from quorate.lab.scenario import Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
 
 LAB = "bench-silences"
@@ -108,7 +108,7 @@ def main() -> None:
     parser.add_argument("--seconds", default=sized("2,10,50", "2"))
     parser.add_argument("--programs", type=int, default=sized(500, 3))
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     with new_cluster(options.profile) as cluster:
         for length_s in options.seconds.split(","):
             silence(cluster, float(length_s))

@@ -28,7 +28,7 @@ from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.cluster_start import wait_for_idle_cpu
 from quorate.lab.plan import MAX_NODES, default_directory
-from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, Scenario, prepend_venv_to_path
 
 LAB = "sizes"
 TARGET_NODES, TARGET_MS = 12, 3000.0
@@ -75,13 +75,13 @@ def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
     voter = next(name for name in status["store"]["voters_up"] if name != status["coordinator"])
     owner = (lab.plan.node_machines[-1].name, voter, status["coordinator"])[turn % 3]
     if scenario.owner().name != owner:
-        scenario.cli(1, "group", "move", GROUP, "--to", owner, "--wait")
+        scenario.cli(1, "group", "move", GROUP_NAME, "--to", owner, "--wait")
     logs = NodeLogs(lab.directory)
     lost_ms = outage_ms(scenario, lambda: lab.power_off(owner))
     time.sleep(CALMING_S)
     stops = logs.stops()
     print(f"  {owner} lost power; the coordinator was {status['coordinator']}: {lost_ms:.0f} ms", *stops, sep="\n    ")
-    lab.power_on(owner, program=PROGRAM)
+    lab.power_on(owner, program=CLI_ARGV)
     return lost_ms, stops
 
 
@@ -116,7 +116,7 @@ def measure(nodes: int, runs: int | None, seconds: float) -> float:
             )
             report(f"{name}, other leases that ended", sum(len(stops) for _, stops in losses), "", 0)
         if scenario.owner().name == f"node{nodes}":
-            scenario.cli(1, "group", "move", GROUP, "--wait")
+            scenario.cli(1, "group", "move", GROUP_NAME, "--wait")
         if profile != "default":
             until_whole(scenario)
             scenario.cli(1, "cluster", "set", "profile=default")
@@ -140,7 +140,7 @@ def main() -> None:
     sizes = options.nodes.split(",")
     if not all(size.isdecimal() and 3 <= int(size) <= MAX_NODES for size in sizes):
         parser.error(f"--nodes {options.nodes}: give sizes of 3 to {MAX_NODES} nodes, such as 4,12")
-    prefer_own_programs()
+    prepend_venv_to_path()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     percent = {int(size): measure(int(size), options.runs, options.seconds) for size in sizes}
     if percent.keys() >= {4, 24}:

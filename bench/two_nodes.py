@@ -28,8 +28,8 @@ from quorate.core.authority.timings import PROFILES
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.model.base import replace
 from server_start import server_start_ms
 
@@ -57,17 +57,17 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
         for _ in range(runs):
             owner = str(scenario.cli_json("quorum", "show")["holder"])
             if scenario.owner().name != owner:
-                scenario.cli(1, "group", "move", GROUP, "--to", owner, "--wait")
+                scenario.cli(1, "group", "move", GROUP_NAME, "--to", owner, "--wait")
             time.sleep(1.0)
             scenario.record_path.unlink(missing_ok=True)
-            with probing(scenario.lab, TARGET, scenario.record_path):
+            with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
                 time.sleep(0.3)
                 scenario.wait_online(scenario.lab.power_off(owner))
                 time.sleep(0.5)
             probes = outages.read_probes(scenario.record_path)
             both += len(outages.find_split_brain(probes))
-            found.append(max(0.0, outages.longest_ms(probes) - start_ms))
-            scenario.lab.power_on(owner, program=PROGRAM)
+            found.append(max(0.0, outages.longest_outage_ms(probes) - start_ms))
+            scenario.lab.power_on(owner, program=CLI_ARGV)
             scenario.wait_until("all three vote", lambda: scenario.has_voters_up(3), 60.0)
             time.sleep(1.5)
     finally:
@@ -106,7 +106,7 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--simulated-only", action="store_true")
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     profile, is_fast = options.profile, options.profile == "fast"
     name = "owner of group and quorum storage loses power"
     if not options.simulated_only:

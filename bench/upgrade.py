@@ -27,8 +27,8 @@ from overload import LeaseWatch, first_in_line
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import TARGET, Scenario, prefer_own_programs
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
 
 LAB = "bench-upgrade"
@@ -47,7 +47,7 @@ def main() -> None:
     parser.add_argument("--profile", choices=("default", "fast"), default="default")
     parser.add_argument("--ordinary", action="store_true")
     given = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     directory = default_directory(LAB)
     destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, NODES, given.profile, namespaces=True), lambda _: None)
@@ -60,7 +60,7 @@ def main() -> None:
         logs, leases = NodeLogs(directory), LeaseWatch(scenario.lab)
         with contextlib.ExitStack() as stack:
             with first_in_line():
-                stack.enter_context(probing(scenario.lab, TARGET, scenario.record_path))
+                stack.enter_context(run_prober(scenario.lab, PROBE_TARGET, scenario.record_path))
             stack.enter_context(busy_programs(given.loops, given.count * LONGEST_S))
             stack.enter_context(leases.running())
             time.sleep(BEFORE_S)
@@ -73,8 +73,8 @@ def main() -> None:
         stops, probes = logs.stops(), outages.read_probes(scenario.record_path)
     finally:
         destroy_lab(directory)
-    before_ms = outages.longest_ms(outages.between(probes, 0.0, upgrades_begin_ms))
-    interruption_ms = outages.longest_ms(outages.between(probes, upgrades_begin_ms, math.inf))
+    before_ms = outages.longest_outage_ms(outages.probes_between(probes, 0.0, upgrades_begin_ms))
+    interruption_ms = outages.longest_outage_ms(outages.probes_between(probes, upgrades_begin_ms, math.inf))
     for line in stops:
         print(f"  {line}")
     name = f"upgrade with {given.loops} busy loops [{given.profile}{', ordinary priority' if given.ordinary else ''}]"

@@ -29,7 +29,7 @@ from quorate.client import open_cluster
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
-from quorate.lab.scenario import Scenario, prefer_own_programs
+from quorate.lab.scenario import Scenario, prepend_venv_to_path
 from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import tls_context
@@ -116,7 +116,7 @@ def main() -> None:
     parser.add_argument("--profile", choices=("fast", "default"), default="default")
     parser.add_argument("--writes", type=int, default=sized(400, 5))
     options = parser.parse_args()
-    prefer_own_programs()
+    prepend_venv_to_path()
     directory = default_directory(LAB)
     if directory.exists():
         destroy_lab(directory)

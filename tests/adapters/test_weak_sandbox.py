@@ -16,7 +16,7 @@ from real_nodes.real_processes import has_ended, wait_until
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER, has_weak_isolation
-from quorate.lab.plan import MACHINE_ENVIRONMENT
+from quorate.lab.plan import MACHINE_ENV_VAR
 from quorate.node.config.paths import ROOT_VARIABLE
 
 DAEMON = "setsid --fork sh -c 'echo $$; exec sleep 100'"
@@ -26,7 +26,7 @@ DAEMON = "setsid --fork sh -c 'echo $$; exec sleep 100'"
 def node(tmp_path: Path) -> dict[str, str]:
     """The environment of a lab node with weak isolation."""
     (tmp_path / WEAK_ISOLATION_MARKER).touch()
-    return {MACHINE_ENVIRONMENT: str(tmp_path), ROOT_VARIABLE: str(tmp_path / "root")}
+    return {MACHINE_ENV_VAR: str(tmp_path), ROOT_VARIABLE: str(tmp_path / "root")}
 
 
 @pytest.fixture

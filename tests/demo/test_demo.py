@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 from promises import check_nothing_lost, check_one_owner
 
-from quorate.lab.loopback import WEAK_ISOLATION
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
-from quorate.lab.privileges import can_isolate_programs, can_use_namespaces
+from quorate.lab.loopback import WEAK_ISOLATION_WARNING
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
+from quorate.lab.privileges import can_use_namespaces, can_use_pid_namespaces
 
 pytestmark = pytest.mark.etcd
 CLONE = Path(__file__).parents[2]
@@ -35,7 +35,7 @@ def run(place: str, script: str) -> tuple[int, str]:
         done = subprocess.run(
             ("timeout", "900", *prefix, "bash", "-ec", whole),
             cwd=CLONE,
-            env={**os.environ, DIRECTORY_ENVIRONMENT: str(directory / "lab")},
+            env={**os.environ, LAB_DIRECTORY_ENV_VAR: str(directory / "lab")},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -70,7 +70,7 @@ def test_demo_shows_a_failover_with_the_fewest_privileges() -> None:
     """Other tests use the processors, too. So only the soak judges the lengths of the interruptions."""
     _, screen = run("container" if can_use_namespaces() else "here", "./demo")
     assert "Left out: the virtual IP and the network outage." in screen
-    assert (WEAK_ISOLATION in screen) == (can_use_namespaces() or not can_isolate_programs())
+    assert (WEAK_ISOLATION_WARNING in screen) == (can_use_namespaces() or not can_use_pid_namespaces())
     assert re.search(r"web runs on node[13], because node2 failed", screen)
     assert re.search(r"service interrupted for \d+ ms \(node2 → node[13]\)", screen)
     assert "PASS  two nodes never responded at the same time" in screen
@@ -90,7 +90,7 @@ def test_demo_keeps_a_cluster_on_which_its_suggested_commands_work(place: str) -
     assert ("Left out" in screen) == ("the switch is off" not in screen) == (place != "here")
     is_weak = "container" in place
     assert f'"weak_isolation": {json.dumps(is_weak)}' in screen
-    assert (WEAK_ISOLATION in screen.partition("All checks passed.")[2]) == is_weak
+    assert (WEAK_ISOLATION_WARNING in screen.partition("All checks passed.")[2]) == is_weak
 
 
 @pytest.mark.soak
@@ -122,7 +122,7 @@ def test_demo_with_services_says_what_it_needs(place: str) -> None:
 
 @pytest.mark.soak
 def test_interrupted_demo_says_one_sentence_and_removes_its_lab() -> None:
-    out = f'"${DIRECTORY_ENVIRONMENT}.out"'
+    out = f'"${LAB_DIRECTORY_ENV_VAR}.out"'
     has_started = f"until grep -qs 'node2 is started' {out}; do kill -0 $!; sleep 0.1; done"
     _, screen = run("here", f"set -m; ./demo &>{out} & {has_started}; kill -INT -$!; wait $! || cat {out}")
     assert "The demo was interrupted, and has removed its lab." in screen

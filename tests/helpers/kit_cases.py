@@ -14,7 +14,7 @@ from typing import Final
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import SHARED_POINT, Machine
+from quorate.lab.plan import SHARED_MOUNT_POINT, Machine
 from quorate.lab.type_check.replicas import ClientCommands
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources import find_manifest
@@ -35,7 +35,7 @@ class Case:
     """For a replicated type: how clients write and read."""
 
 
-DISK: Final = f"{SHARED_POINT}/disk"
+DISK: Final = f"{SHARED_MOUNT_POINT}/disk"
 """A link to a loop device with an empty disk, which the test provides."""
 MOUNTED_DISK: Final = f"mkfs.ext4 -q {DISK}; mkdir /run/disk; mount {DISK} /run/disk; mkdir /run/disk/files"
 

@@ -21,7 +21,7 @@ from typing import Final
 import msgspec
 import pytest
 
-from quorate.lab.privileges import can_isolate_programs, why_no_namespaces
+from quorate.lab.privileges import can_use_pid_namespaces, namespaces_unavailable_reason
 
 ROOT: Final = Path(__file__).parents[2]
 TABLE: Final = "requirements/system.txt"
@@ -30,8 +30,10 @@ MAX_WORKERS: Final = 8
 """Each worker needs seconds to collect the tests, and about 500 MiB."""
 
 ABILITIES: Final[Mapping[str, Callable[[], str]]] = {
-    "root": lambda: why_no_namespaces() and f"needs root with all capabilities, but {why_no_namespaces()}",
-    "pid-namespaces": lambda: "" if can_isolate_programs() else "needs PID namespaces, which this machine forbids",
+    "root": lambda: (
+        namespaces_unavailable_reason() and f"needs root with all capabilities, but {namespaces_unavailable_reason()}"
+    ),
+    "pid-namespaces": lambda: "" if can_use_pid_namespaces() else "needs PID namespaces, which this machine forbids",
 }
 """What nobody can install. Each function returns the reason for a skip, or an empty text."""
 

@@ -17,8 +17,8 @@ from real_nodes.made_labs import namespaced, quorate, quorate_output, shown, wra
 from real_nodes.under_watch import Cluster, until
 
 from quorate.lab import backends
-from quorate.lab.plan import CLIENT, CLIENT_NETWORK
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.plan import CLIENT_MACHINE_NAME, CLIENT_NETWORK
+from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
@@ -97,8 +97,13 @@ class Site(Cluster):
 def watched(name: str) -> Iterator[Site]:
     with namespaced(name) as scenario:
         site, lab = Site(scenario), scenario.lab
-        backends.start(lab.backend, lab.machine(CLIENT), (sys.executable, "-c", WEBHOOK), lab.directory / "webhook")
-        url, secret = f"http://{CLIENT_NETWORK.address(lab.machine(CLIENT).host)}:8099", lab.directory / "url"
+        backends.start(
+            lab.backend, lab.machine(CLIENT_MACHINE_NAME), (sys.executable, "-c", WEBHOOK), lab.directory / "webhook"
+        )
+        url, secret = (
+            f"http://{CLIENT_NETWORK.address(lab.machine(CLIENT_MACHINE_NAME).host)}:8099",
+            lab.directory / "url",
+        )
         secret.write_text(f"{url}/ops")
         quorate_output(lab, 1, "alert", "create", "ops", "--webhook", "-", "--secret-file", f"url={secret}")
         quorate_output(lab, 1, "alert", "create", "monitor", "--webhook", f"{url}/monitor", "--alive-every", "10s")
@@ -118,7 +123,7 @@ def test_lost_majority_and_stopped_etcd_are_reported_but_a_short_outage_is_not(
             lab.power_off(node)
         with site.reported("node1 has had no response", "hears no other node", "node2, node3"):
             for node in NODES[1:]:
-                lab.power_on(node, PROGRAM)
+                lab.power_on(node, CLI_ARGV)
         site.until_complete()
 
         end_s = lab.partition_all(("a", "b")) + 10
@@ -144,10 +149,10 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         )
         for node in NODES:
             lab.power_off(node)
-        lab.power_on(3, PROGRAM)
+        lab.power_on(3, CLI_ARGV)
         with site.reported("node3 has had no response", "runs no group"):
             for node in NODES[:2]:
-                lab.power_on(node, PROGRAM)
+                lab.power_on(node, CLI_ARGV)
         site.until_complete()
 
         quorate_output(lab, 1, "cluster", "set", "expulsion_limit=1")  # so one failure reaches the limit
@@ -155,7 +160,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         other = site.others(coordinator)[0]
         lab.power_off(other)
         site.until_state(other, "down", coordinator)
-        lab.power_on(other, PROGRAM)
+        lab.power_on(other, CLI_ARGV)
         site.until_state(other, "up", other)  # `until_complete` would resume failover
         until("all vote", lambda: site.scenario.has_voters_up(3), TIMEOUT_S)
         assert "failover_suspended" in str(shown(lab, "status")["problems"])

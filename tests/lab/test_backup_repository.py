@@ -10,7 +10,7 @@ from real_nodes.database_machines import DATA, NODES, PARENT, WAIT, check_rows, 
 from real_nodes.made_labs import namespaced, run_long
 from servers.postgresql_programs import programs_of
 
-from quorate.lab.plan import SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_MOUNT_POINT, LabError
 from quorate.lab.scenario import Scenario
 
 pytestmark = [
@@ -20,7 +20,7 @@ pytestmark = [
     pytest.mark.needs("postgresql", "pgbackrest"),
 ]
 
-SHARED = f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4,repo1-bundle=y"  # quick backups
+SHARED = f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4,repo1-bundle=y"  # quick backups
 RESTORE = ("postgresql", "restore", "--yes", "--timeout", "2min")
 
 
@@ -39,7 +39,7 @@ def status_says(scenario: Scenario, words: str) -> None:
 def scenario() -> Iterator[Scenario]:
     with namespaced("d-writer", 3) as made:
         for node in NODES:
-            shell(made, node, f"install -d -o postgres {PARENT} {SHARED_POINT}/backups")
+            shell(made, node, f"install -d -o postgres {PARENT} {SHARED_MOUNT_POINT}/backups")
         create(made, "db", f"data_folder={DATA}")
         sql(made, owner(made), "CREATE TABLE written AS SELECT 1 AS number")
         check_rows(made, "1", backups=1)
@@ -74,7 +74,7 @@ def test_mount_point_and_mistyped_option_are_refused_before_anything_changes(sce
 
 
 def test_repository_on_a_local_disk_is_reported_and_no_second_one_begins_unasked(scenario: Scenario) -> None:
-    scenario.cli(1, "resource", "set", "db/server", SHARED.replace(str(SHARED_POINT), PARENT))
+    scenario.cli(1, "resource", "set", "db/server", SHARED.replace(str(SHARED_MOUNT_POINT), PARENT))
     status_says(scenario, "is not the one that the primary writes to")
     scenario.cli(1, "group", "move", "db", "--to", "node3", *WAIT)
     status_says(scenario, "is not the one with the earlier backups")
@@ -87,7 +87,7 @@ def test_repository_on_a_local_disk_is_reported_and_no_second_one_begins_unasked
 
 def test_rehearsal_leaves_a_new_tablespace_of_production_alone() -> None:
     with namespaced("d-space", 1) as made:
-        shell(made, "node1", f"install -d -o postgres {PARENT} {PARENT}/space {SHARED_POINT}/backups")
+        shell(made, "node1", f"install -d -o postgres {PARENT} {PARENT}/space {SHARED_MOUNT_POINT}/backups")
 
         def backups() -> list[str]:
             return [

@@ -11,10 +11,17 @@ import pytest
 from kit_cases import BY_TYPE, DISK, Case, empty_disk, options_of, prepare
 from real_nodes.made_labs import machine_alone, namespaced
 
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
-from quorate.lab.scenario import PROGRAM
-from quorate.lab.type_check.on_machine import run_trial_on
-from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, FaultInjector, create_group, inject_failures
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
+from quorate.lab.scenario import CLI_ARGV
+from quorate.lab.type_check.on_machine import run_conformance_test_on
+from quorate.lab.type_check.replicas import (
+    TEST_GROUP_NAME,
+    TEST_VIRTUAL_IP,
+    FaultInjector,
+    WriteLoad,
+    create_group,
+    inject_failures,
+)
 from quorate.resources import find_manifest
 from quorate.runtime.overriding import override
 
@@ -42,7 +49,7 @@ def check_on_a_machine(name: str, tmp_path: Path) -> None:
     case, needs_systemd = BY_TYPE[name], "unit" in find_manifest(name).handle_kinds
     with empty_disk(tmp_path / "image") as disk, machine_alone("kit", systemd=needs_systemd) as lab:
         prepare(lab, lab.machine(1), f"ln -s {disk} {DISK}\n{case.preparation}")
-        checks = list(run_trial_on(lab, name, case.properties, print))
+        checks = list(run_conformance_test_on(lab, name, case.properties, print))
     print(*checks, sep="\n")
     assert [check for check in checks if check.fault and not check.advice] == []
     assert len(checks) > 4, "it has started"
@@ -54,11 +61,11 @@ def check_on_a_machine(name: str, tmp_path: Path) -> None:
 def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.delenv(DIRECTORY_ENVIRONMENT, raising=False)
+    monkeypatch.delenv(LAB_DIRECTORY_ENV_VAR, raising=False)
     clients = BY_TYPE[name].clients
     assert clients is not None
     words = ("resource", "type", "check", name, "--lab", "--json", "--write", clients.write, "--read", clients.read)
-    done = subprocess.run((*PROGRAM, *words, *options_of(name, tmp_path)), capture_output=True, text=True, check=False)
+    done = subprocess.run((*CLI_ARGV, *words, *options_of(name, tmp_path)), capture_output=True, text=True, check=False)
     print(done.stdout)
     assert done.returncode == 0, done.stderr
     assert len(json.loads(done.stdout)["checks"]) >= 8
@@ -87,12 +94,12 @@ def test_replicas_that_need_prepared_machines_pass_the_kit(name: str, tmp_path: 
     case = BY_TYPE[name]
     assert case.clients is not None
     with namespaced("kit") as scenario:
-        trial = PreparedTrial(scenario, GROUP, random.Random(1))
+        trial = PreparedTrial(scenario, TEST_GROUP_NAME, random.Random(1))
         trial.case = case
         trial.prepare_all()
         manifest = find_manifest(name)
         create_group(scenario, manifest, options_of(name, tmp_path))
-        with Clients(scenario.lab, case.clients, ADDRESS) as clients:
+        with WriteLoad(scenario.lab, case.clients, TEST_VIRTUAL_IP) as clients:
             checks = inject_failures(trial, clients, 6, print, may_lose=not manifest.keeps_acknowledged_changes)
     print(*checks, sep="\n")
     assert [check for check in checks if check.fault and not check.advice] == []

@@ -17,7 +17,7 @@ from promises import check_nothing_lost
 from test_replicated_database import COMMANDS, OPTIONS
 
 from quorate.lab.plan import default_directory
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.lab.type_check.replicas import check_replicas
 from quorate.resources.loading.custom_types import load_from
 from quorate.resources.postgresql.config.manifest import MANIFEST
@@ -74,7 +74,7 @@ def test_interrupted_check_removes_its_machines_and_prints_no_traceback() -> Non
         COMMANDS.read,
         *OPTIONS,
     )
-    with subprocess.Popen((*PROGRAM, *words), stderr=subprocess.PIPE, text=True, start_new_session=True) as check:
+    with subprocess.Popen((*CLI_ARGV, *words), stderr=subprocess.PIPE, text=True, start_new_session=True) as check:
         assert check.stderr is not None
         assert any(line.startswith("2 of ") for line in check.stderr)
         os.killpg(check.pid, signal.SIGINT)  # as a terminal does

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-from quorate.lab.scenario import GROUP
+from quorate.lab.scenario import GROUP_NAME
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -26,11 +26,11 @@ def needing(cluster: Cluster, target: str = "", *options: str) -> Iterator[float
     with under_watch(cluster):
         cli(1, "node", "check", "create", "needed", target, "--interval", "500ms", "--check-timeout", "1s", *options)
         try:
-            cli(1, "group", "set", GROUP, "needs_checks=needed")
+            cli(1, "group", "set", GROUP_NAME, "needs_checks=needed")
             until_results(cluster, "passed", *NODES)
             yield boot_time_s()
         finally:
-            cli(1, "group", "set", GROUP, "needs_checks=")
+            cli(1, "group", "set", GROUP_NAME, "needs_checks=")
             cli(1, "node", "check", "delete", "needed")
             find_gateway(cluster, *NODES)
 
@@ -59,7 +59,7 @@ def test_group_moves_once_if_its_node_loses_the_gateway(three_machines: Cluster)
     with needing(cluster, "", "--failures", "1") as began_s:
         lose_gateway(cluster, PREFERRED_NODE)
         other = cluster.until_answering(*cluster.others(PREFERRED_NODE))
-        assert "no response within 1 s" in " ".join(cluster.scenario.cli(1, "explain", "group", GROUP).split())
+        assert "no response within 1 s" in " ".join(cluster.scenario.cli(1, "explain", "group", GROUP_NAME).split())
         assert cluster.owners_since(began_s) == [other]
 
 

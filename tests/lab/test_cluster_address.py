@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from real_nodes.under_watch import Cluster, under_watch
 
-from quorate.lab.scenario import ADDRESS as SERVICE_ADDRESS
+from quorate.lab.scenario import VIRTUAL_IP as SERVICE_ADDRESS
 from quorate.runtime.own_programs import python_module
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("curl")]

@@ -12,7 +12,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = pytest.mark.etcd
 
@@ -23,12 +23,12 @@ TIMEOUT_S = 60.0
 def lab() -> Iterator[Lab]:
     """Three nodes that vote, with the profile `wide`, which has the longest waits."""
     with on_loopback("d-confirming", 3, "wide") as made:
-        made.bootstrap(lambda _: None, PROGRAM).bring_up()
+        made.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         yield made
 
 
 def quorate(lab: Lab, *words: str, reads: str = "") -> subprocess.CompletedProcess[str]:
-    script = ("sh", "-c", 'printf %s "$0" | "$@"', reads, *PROGRAM, *words)
+    script = ("sh", "-c", 'printf %s "$0" | "$@"', reads, *CLI_ARGV, *words)
     return backends.run(lab.backend, lab.machine(1), script, timeout_s=TIMEOUT_S, capture=True)
 
 

@@ -16,9 +16,9 @@ from real_nodes.postgresql_backups import backup_after_gaps
 from servers.postgresql_programs import programs_of
 
 from quorate.lab import backends
-from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_POINT
+from quorate.lab.plan import CLIENT_MACHINE_NAME, CLIENT_NETWORK, SHARED_MOUNT_POINT
 from quorate.lab.scenario import Scenario
-from quorate.lab.type_check.replicas import ADDRESS, ClientCommands, Clients, FaultInjector, inject_failures
+from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP, ClientCommands, FaultInjector, WriteLoad, inject_failures
 
 pytestmark = [
     pytest.mark.root,
@@ -58,13 +58,13 @@ def use(scenario: Scenario) -> None:
     lab = scenario.lab
     nodes = (CLIENT_NETWORK.address(machine.host) for machine in lab.plan.node_machines)
     commands = (
-        *[f"psql -U pool -h {ADDRESS} postgres -c 'SELECT pg_sleep(14)'"] * (POOL + 1),
+        *[f"psql -U pool -h {TEST_VIRTUAL_IP} postgres -c 'SELECT pg_sleep(14)'"] * (POOL + 1),
         *(f"{PSQL} -h {node} -c '{LONG_READ}'" for node in nodes),
-        f"{PSQL} -h {ADDRESS} -c 'BEGIN; LOCK report; END'",
+        f"{PSQL} -h {TEST_VIRTUAL_IP} -c 'BEGIN; LOCK report; END'",
     )
     for command in commands:
         words = ("sh", "-c", f"while sleep 1; do timeout 15 {command}; done")
-        backends.start(lab.backend, lab.machine(CLIENT), words, lab.directory / "users")
+        backends.start(lab.backend, lab.machine(CLIENT_MACHINE_NAME), words, lab.directory / "users")
 
 
 @pytest.fixture
@@ -79,21 +79,24 @@ def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: 
     print(f"seed {seed}")
     lab = scenario.lab
     for machine in lab.plan.node_machines:
-        shell(scenario, machine.name, f"install -d -o postgres {DISK} {DISK}/space {SHARED_POINT}/backups")
+        shell(scenario, machine.name, f"install -d -o postgres {DISK} {DISK}/space {SHARED_MOUNT_POINT}/backups")
         sync_disk(lab, machine.name)
     properties = (
         *("access=host all all all trust", f"data_folder={DISK}/data", f"program_folder={programs_of(version)}"),
-        *(f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4", f"settings={','.join(SETTINGS)}"),
+        *(
+            f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4",
+            f"settings={','.join(SETTINGS)}",
+        ),
     )
     scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
-    run_long(lab, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", *properties)
+    run_long(lab, "add", "db", "--postgresql", "--address", f"{TEST_VIRTUAL_IP}/24", *properties)
     trial = FaultInjector(scenario, "db", random.Random(seed))
     trial.wait_for_replicas()
     for statement in STATEMENTS:
-        shell(scenario, CLIENT, f'{PSQL} -h {ADDRESS} -c "{statement}"')
+        shell(scenario, CLIENT_MACHINE_NAME, f'{PSQL} -h {TEST_VIRTUAL_IP} -c "{statement}"')
     backup = run_long(lab, "postgresql", "backup", "db").split()[2]
     use(scenario)
-    with Clients(lab, COMMANDS, ADDRESS) as clients:
+    with WriteLoad(lab, COMMANDS, TEST_VIRTUAL_IP) as clients:
         checks = inject_failures(trial, clients, len(trial.failures), print)
     check_nothing_lost([check for check in checks if "changes are missing" in check.fault])
     assert [check for check in checks if check.fault] == [], scenario.cli(1, "status")
@@ -103,5 +106,5 @@ def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: 
     run_long(lab, "postgresql", "backup", "db")  # it waits until the primary has filled all gaps
     logs = (file.read_text(errors="replace") for file in lab.directory.glob("node*/log/service.log*"))
     print(run_long(lab, "postgresql", "restore", "db", "--backup", backup_after_gaps(backup, logs), "--yes"))
-    check_nothing_lost(clients.lost())
+    check_nothing_lost(clients.lost_writes())
     trial.wait_for_replicas()

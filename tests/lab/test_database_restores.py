@@ -10,7 +10,7 @@ from real_nodes.made_labs import namespaced, run_long
 from real_nodes.postgresql_backups import upgrade_scripts
 from servers.postgresql_programs import programs_of
 
-from quorate.lab.plan import SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_MOUNT_POINT, LabError
 from quorate.lab.scenario import Scenario
 
 pytestmark = [
@@ -25,10 +25,10 @@ pytestmark = [
 def scenario() -> Iterator[Scenario]:
     with namespaced("d-restores", 3) as made:
         for node in NODES:
-            shell(made, node, f"install -d -o postgres {PARENT} {SHARED_POINT}/backups")
+            shell(made, node, f"install -d -o postgres {PARENT} {SHARED_MOUNT_POINT}/backups")
         properties = (
             *("access=host all all all trust", f"data_folder={DATA}", f"program_folder={programs_of('15')}"),
-            *(f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4", "backup_schedule="),
+            *(f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4", "backup_schedule="),
         )
         made.cli(1, "group", "create", "db", "--preferred", "node1")
         made.cli(1, "resource", "create", "server", "--group", "db", "--type", "postgresql", *properties)

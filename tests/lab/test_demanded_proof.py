@@ -6,7 +6,7 @@ import pytest
 from real_nodes.made_labs import A_PROGRAM, on_loopback, quorate, quorate_output, shown, voters_up
 from real_nodes.under_watch import until
 
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = pytest.mark.etcd
 
@@ -16,7 +16,7 @@ TIMEOUT_S = 60.0
 @pytest.mark.soak
 def test_group_that_requires_fencing_waits_until_an_operator_confirms_its_node_off() -> None:
     with on_loopback("d-proof", 3) as lab:
-        lab.bootstrap(lambda _: None, PROGRAM).bring_up()
+        lab.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], TIMEOUT_S)
         for name, level in (("bold", "lease"), ("careful", "fenced")):
             quorate_output(lab, 1, "group", "create", name, "--preferred", "node3", "--set", f"required_proof={level}")

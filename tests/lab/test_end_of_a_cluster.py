@@ -14,7 +14,7 @@ from real_nodes.shared_clusters import SHARED
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = pytest.mark.etcd
 
@@ -55,7 +55,7 @@ def test_cluster_and_node_can_be_renamed_while_groups_run(lab: Lab) -> None:
     quorate_output(lab, 1, "group", "move", "app", "--to", "ANNEX", "--wait")  # names ignore case
     # Its certificate has the name with which the node joined. Node 1 still accepts it, and forwards requests to it.
     quorate_output(lab, 1, "node", "stop", "annex", "--wait")
-    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(2))
+    lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(2))
     until("both nodes are up", lambda: node_states(lab) == {"node1": "up", "annex": "up"}, TIMEOUT_S)
 
 
@@ -67,7 +67,7 @@ def test_cluster_stop_ends_every_node_and_groups_return_after_the_next_start(lab
     logs = [(lab.directory / f"node{n}/root/var/log/quorate/service.log").read_text() for n in (1, 2)]
     assert all("could not leave in time" not in log for log in logs), "both could write that they left"
     for number in (1, 2):
-        lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(number))
+        lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(number))
     until(
         "what was online is online again",
         lambda: shown(lab, "group", "show", "app").get("state") == "online",

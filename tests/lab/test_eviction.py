@@ -19,7 +19,7 @@ from quorate.adapters import pki
 from quorate.files import key_names
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.tls_socket import TlsSocket
 
 pytestmark = pytest.mark.etcd
@@ -137,7 +137,7 @@ def test_evicted_node_that_is_up_moves_its_groups_away_and_leaves_the_cluster(la
     assert name in (started.stdout + started.stderr), "it says that it was a node, and where everything is kept"
     token = quorate_output(lab, 1, "token", "create", "--quiet").split()[-1]
     address = f"a={lab.machine(3).loopback_address}/8"
-    words = (*PROGRAM, "node", "join", token, "--node-name", "node3", "--network", address)
+    words = (*CLI_ARGV, "node", "join", token, "--node-name", "node3", "--network", address)
     with pytest.raises(subprocess.TimeoutExpired) as waited:
         backends.run(lab.backend, lab.machine(3), words, timeout_s=3.0, capture=True)
     assert b"the next machine can join in" in (waited.value.stderr or b"")
@@ -162,7 +162,7 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     if "node3" not in node_states(lab, 1):
         without_node3(lab)
         join(lab, 3, 1)
-        lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(3))
+        lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(3))
     until_voting(lab, "node1", "node2", "node3")
     forged = sign_as(lab, 3, tmp_path)
     assert opens_database(lab, 1, *forged) == [True, True], "whoever has a node's keys can sign for any node"
@@ -185,7 +185,7 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
         )
     status = json.loads(quorate_output(lab, 1, "status", "--json"))
     assert status["store"]["voters"] == ["node1", "node2"]
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
     until("the machine has stepped aside", lambda: ended(lab, 3), TIMEOUT_S)
     assert node_states(lab, 1) == {"node1": "up", "node2": "up"}
     log = (root(lab, 3) / "var/log/quorate/service.log").read_text()

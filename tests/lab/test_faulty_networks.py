@@ -22,7 +22,7 @@ from quorate.adapters.etcd.wal import read_wal_end
 from quorate.adapters.kernel.neighbours import ANNOUNCE_SCHEDULE_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
-from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, VIRTUAL_IP
 from quorate.node.etcd.member_age import load_seen_logs
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.backup_archive import read_archive
@@ -116,7 +116,7 @@ def test_service_address_is_announced_again_after_a_cut_network_has_healed(clust
     """The client hears a whole series. The rest of an earlier series is shorter, and each minute brings only one."""
     with under_watch(cluster), ThreadPoolExecutor() as pool:
         until_healthy(cluster)
-        listener = hear_announcements("net-client", ADDRESS, len(ANNOUNCE_SCHEDULE_S), 18)
+        listener = hear_announcements("net-client", VIRTUAL_IP, len(ANNOUNCE_SCHEDULE_S), 18)
         heard = pool.submit(cluster.execute, "client", *listener)
         cluster.lab.partition(PREFERRED_NODE, "others", networks=("b",))
         until("the status shows the cut", lambda: bool(problems(cluster)), TIMEOUT_S)
@@ -135,7 +135,7 @@ def test_network_that_loses_large_packets_is_reported_and_not_used(cluster: Clus
         with dropping(cluster, ("node3",), *large):
             named = "network a loses large packets between node3 and the other nodes"
             until_named(cluster, "network_loses_large_packets", named)
-            cluster.scenario.cli("node1", "group", "move", GROUP, "--to", "node3", "--wait", "--timeout", "20")
+            cluster.scenario.cli("node1", "group", "move", GROUP_NAME, "--to", "node3", "--wait", "--timeout", "20")
             cluster.until_answering("node3")
         until_healthy(cluster)
 
@@ -232,19 +232,19 @@ def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Clust
     with under_watch(cluster):
         copy = take_snapshot(cluster, "node3", "store")
         for number in range(5):
-            cluster.scenario.cli("node1", "group", "set", GROUP, f"description=write {number}")
+            cluster.scenario.cli("node1", "group", "set", GROUP_NAME, f"description=write {number}")
         until_known_as_older(cluster, copy / "node-3", 3, "node1", "node2")
         for node in NODES:
             cluster.lab.power_off(node)
         if older:
             set_back(cluster, "node3", copy, "store")
         for node in ("node3", "node1", "node2"):
-            cluster.lab.power_on(node, PROGRAM)
+            cluster.lab.power_on(node, CLI_ARGV)
         disk = state(cluster, "node3") / "store"
         if older:
             until("the older member is put aside", lambda: bool(list(disk.glob("*.retired-*"))), 2 * TIMEOUT_S)
         until("every node votes", lambda: cluster.scenario.has_voters_up(len(NODES)), 2 * TIMEOUT_S)
-        assert "write 4" in cluster.scenario.cli("node3", "group", "show", GROUP, "--json")
+        assert "write 4" in cluster.scenario.cli("node3", "group", "show", GROUP_NAME, "--json")
         retired = list(disk.glob("*.retired-*"))
         assert bool(retired) == older, "only an older disk is replaced"
         for directory in retired:
@@ -258,23 +258,23 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         stop(cluster, "node3")
         copy = take_snapshot(cluster, "node1")
         for number in range(20):
-            cluster.scenario.cli("node1", "group", "set", GROUP, f"description=lost {number}")
+            cluster.scenario.cli("node1", "group", "set", GROUP_NAME, f"description=lost {number}")
         until_known_as_older(cluster, copy / "store/node-1", 1, "node2")
         until("node2 has copied the changes", lambda: "lost 19" in copied_values(cluster, "node2"), TIMEOUT_S)
         for node in NODES:
             cluster.lab.power_off(node)
         set_back(cluster, "node1", copy)
         for node in ("node1", "node3"):
-            cluster.lab.power_on(node, PROGRAM)
+            cluster.lab.power_on(node, CLI_ARGV)
         until("two nodes vote", lambda: cluster.scenario.has_voters_up(2), 2 * TIMEOUT_S)
-        cluster.lab.power_on("node2", PROGRAM)
+        cluster.lab.power_on("node2", CLI_ARGV)
         told = until_told(cluster, "store_member_ahead")
         assert "its disk has changes that the cluster database does not have" in told
-        cluster.scenario.cli("node1", "group", "set", GROUP, "description=after")  # the database accepts changes
+        cluster.scenario.cli("node1", "group", "set", GROUP_NAME, "description=after")  # the database accepts changes
         until_told(cluster, "database_went_back", "node1")  # every node knows it, so it becomes an alert
         (kept,) = state(cluster, "node2").glob("copy-r*.tar")
         preview = ("cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")
-        assert GROUP in cluster.scenario.cli("node2", *preview), "what only node2 knew can be seen"
+        assert GROUP_NAME in cluster.scenario.cli("node2", *preview), "what only node2 knew can be seen"
         cluster.scenario.cli("node1", "node", "rebuild-member", "node2", "--wait")
         for node in NODES:
             for path in state(cluster, node).glob("copy-r*.tar"):
@@ -292,32 +292,32 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
     """
     with under_watch(cluster):
         for number in range(5):
-            cluster.scenario.cli("node1", "group", "set", GROUP, f"description=before {number}")
+            cluster.scenario.cli("node1", "group", "set", GROUP_NAME, f"description=before {number}")
         cluster.lab.power_off("node1")
         until("node1 is missed", lambda: cluster.states("node3").get("node1") == "down", TIMEOUT_S)
         cluster.lab.power_off("node2")
         copy = take_snapshot(cluster, "node2")
-        cluster.lab.power_on("node2", PROGRAM)
+        cluster.lab.power_on("node2", CLI_ARGV)
         until("the database takes changes", lambda: describes(cluster, "node3", "lost"), TIMEOUT_S)
         for number in range(3):  # these changes are newer than the copy of the database
-            cluster.scenario.cli("node3", "group", "set", GROUP, f"description=lost {number}")
+            cluster.scenario.cli("node3", "group", "set", GROUP_NAME, f"description=lost {number}")
         for node in ("node2", "node3"):
             cluster.lab.power_off(node)
         set_back(cluster, "node2", copy)
         for node in ("node2", "node1"):
-            cluster.lab.power_on(node, PROGRAM)
+            cluster.lab.power_on(node, CLI_ARGV)
         until("two nodes vote", lambda: cluster.scenario.has_voters_up(2), 2 * TIMEOUT_S)
-        cluster.lab.power_on("node3", PROGRAM)
+        cluster.lab.power_on("node3", CLI_ARGV)
         assert "its disk has changes that the cluster database does not have" in until_told(
             cluster, "store_member_ahead"
         )
-        cluster.scenario.cli("node1", "group", "start", GROUP, "--wait")
+        cluster.scenario.cli("node1", "group", "start", GROUP_NAME, "--wait")
         cluster.scenario.cli("node1", "node", "rebuild-member", "node3", "--wait")
         for node in NODES:
             for path in state(cluster, node).glob("copy-r*.tar"):
                 path.unlink()
         until_all_vote(cluster)
-        assert "before 4" in cluster.scenario.cli("node3", "group", "show", GROUP, "--json")
+        assert "before 4" in cluster.scenario.cli("node3", "group", "show", GROUP_NAME, "--json")
 
 
 @pytest.mark.soak
@@ -327,12 +327,12 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
     """
     with under_watch(cluster):
         cluster.until_answering(PREFERRED_NODE)  # the group may still be moving back after the previous test
-        cluster.scenario.cli("node1", "group", "move", GROUP, "--to", "node3", "--wait")
+        cluster.scenario.cli("node1", "group", "move", GROUP_NAME, "--to", "node3", "--wait")
         stop(cluster, "node2")
         retired = previous_members(cluster, "node3")
         own = take_snapshot(cluster, "node2")
         set_back(cluster, "node2", state(cluster, "node3"))
-        cluster.scenario.cli("node1", "group", "set", GROUP, "description=younger than the copy")
+        cluster.scenario.cli("node1", "group", "set", GROUP_NAME, "description=younger than the copy")
         began_s = boot_time_s()
         cluster.run_node("node2")
         assert "two machines use the identity of node3" in until_told(cluster, "node_claimed_twice")
@@ -355,7 +355,7 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
 def describes(cluster: Cluster, node: str, text: str) -> bool:
     """Change the description of the group; return False if the database takes no changes."""
     try:
-        cluster.scenario.cli(node, "group", "set", GROUP, f"description={text}")
+        cluster.scenario.cli(node, "group", "set", GROUP_NAME, f"description={text}")
     except LabError:
         return False
     return True

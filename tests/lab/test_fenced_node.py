@@ -13,7 +13,7 @@ from real_nodes.under_watch import until
 
 from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.paths import ROOT_VARIABLE
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
@@ -25,7 +25,7 @@ TIMEOUT_S = 60.0
 def lab() -> Iterator[Lab]:
     """Three nodes with the profile `wide`, which has the longest waits."""
     with on_loopback("d-fencing", 3, "wide") as made:
-        made.bootstrap(lambda _: None, PROGRAM).bring_up()
+        made.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         yield made
 
 

@@ -9,7 +9,7 @@ import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
 from quorate.lab.plan import LabError
-from quorate.lab.scenario import GROUP
+from quorate.lab.scenario import GROUP_NAME
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -172,4 +172,4 @@ def test_network_of_a_group_address_cannot_be_closed_to_clients(cluster: Cluster
     with pytest.raises(LabError, match="network_in_use"):
         cluster.scenario.cli("node1", "network", "set", "client", "--role", "cluster")
     assert networks(cluster)["client"]["role"] == "client"
-    assert cluster.read_json("node1", "group", "show", GROUP)["state"] == "online"
+    assert cluster.read_json("node1", "group", "show", GROUP_NAME)["state"] == "online"

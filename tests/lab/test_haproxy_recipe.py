@@ -14,7 +14,7 @@ from real_nodes.under_watch import until
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_NETWORK
-from quorate.lab.scenario import ADDRESS
+from quorate.lab.scenario import VIRTUAL_IP
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("systemd", "haproxy", "curl")]
 
@@ -33,7 +33,7 @@ def output(lab: Lab, machine: int | str, command: str) -> str:
 
 def answering(lab: Lab) -> int:
     """Return the node whose HAProxy answers a client at the service address; 0 if none does."""
-    return int(output(lab, "client", f"curl -s -m 1 http://{ADDRESS}/") or 0)
+    return int(output(lab, "client", f"curl -s -m 1 http://{VIRTUAL_IP}/") or 0)
 
 
 def processes(lab: Lab, *nodes: int) -> list[str]:
@@ -62,7 +62,7 @@ def lab() -> Iterator[Lab]:
             output(made, node, "systemctl enable haproxy; systemctl restart haproxy")
         gateway = CLIENT_NETWORK.address(made.machine("client").host)
         recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
-        for line in recipe.replace("192.0.2.10", ADDRESS).replace("192.0.2.1", gateway).splitlines():
+        for line in recipe.replace("192.0.2.10", VIRTUAL_IP).replace("192.0.2.1", gateway).splitlines():
             quorate_output(made, 1, *shlex.split(line)[1:])
         until("the check has passed", lambda: "node3" in quorate_output(made, 1, "node", "check", "list"), TIMEOUT_S)
         yield made
@@ -93,7 +93,7 @@ class Move:
 def test_groups_are_listed_as_the_page_shows(lab: Lab) -> None:
     expected = PAGE.partition("    $ quorate group list\n")[2].partition("\n\n")[0]
     listed = quorate_output(lab, 1, "group", "list").replace(f"node{answering(lab)}", "node1")
-    assert listed.split() == expected.replace("192.0.2.10", ADDRESS).split()
+    assert listed.split() == expected.replace("192.0.2.10", VIRTUAL_IP).split()
 
 
 def test_crash_of_haproxy_moves_nothing(lab: Lab) -> None:

@@ -12,8 +12,8 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT, CLIENT_NETWORK
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.plan import CLIENT_MACHINE_NAME, CLIENT_NETWORK
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("curl")]
 
@@ -33,10 +33,10 @@ def test_only_requests_to_the_outside_use_a_proxy_and_checks_have_no_priority(mo
         monkeypatch.setenv(name, "http://unchosen.invalid:1")
     with lab_directory():
         lab = Lab.create("inherit", 2, PROFILE, namespaces=True, console=False)
-        client, requests = lab.machine(CLIENT), lab.directory / "proxy"
+        client, requests = lab.machine(CLIENT_MACHINE_NAME), lab.directory / "proxy"
         backends.start(lab.backend, client, (sys.executable, "-c", PROXY), requests)
         setting = f'proxy = "http://me:word@{CLIENT_NETWORK.address(client.host)}:3128"'
-        dataclasses.replace(lab.bootstrap(lambda _: None, PROGRAM), settings=(setting,)).bring_up()
+        dataclasses.replace(lab.bootstrap(lambda _: None, CLI_ARGV), settings=(setting,)).bring_up()
         until(
             "both are up",
             lambda: [one["state"] for one in shown(lab, "node", "list").get("nodes", ())] == 2 * ["up"],

@@ -21,7 +21,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.paths import ROOT_VARIABLE
 
 pytestmark = pytest.mark.etcd
@@ -34,7 +34,7 @@ SURVIVORS = (1, 2)
 def lab() -> Iterator[Lab]:
     """Three nodes, and a group whose program notes the folder of its node when it starts."""
     with on_loopback("d-walls", 3) as made:
-        made.bootstrap(lambda _: None, PROGRAM).bring_up()
+        made.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         program = f"command_line=/bin/sh -c 'echo >> {made.directory.parent}/starts; exec sleep 86400'"
         quorate_output(made, 1, "group", "create", "app")
         words = ("--group", "app", "--type", "generic_application", "--set", program, "--set", f"user={OWN_USER}")
@@ -91,7 +91,7 @@ def test_group_fails_over_while_every_task_that_is_not_essential_raises_errors(l
         assert shown(lab, "incident", "list")["incidents"] == []
     until("the tasks work again", lambda: bool(shown(lab, "incident", "list")["incidents"]), TIMEOUT_S)
     until("the other node has reported its errors", lambda: bool(failed_tasks(lab, 2)), TIMEOUT_S)
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
 
 
 @pytest.mark.shows("fencing")

@@ -14,7 +14,7 @@ from real_nodes.made_labs import on_loopback, quorate_output, voters_up
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
@@ -25,14 +25,14 @@ TIMEOUT_S = 90.0
 def lab() -> Iterator[Lab]:
     """Four nodes: a majority is left when one is evicted and another one is off."""
     with on_loopback("e-keys", 4) as made:
-        made.bootstrap(lambda _: None, PROGRAM).bring_up()
+        made.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         yield made
 
 
 def from_outside(home: Path) -> int:
     """Ask for the status over the network with the certificate in this home folder, as outside the cluster."""
     environment = {"HOME": str(home), "PATH": os.environ["PATH"]}
-    return subprocess.run((*PROGRAM, "status"), env=environment, capture_output=True, check=False).returncode
+    return subprocess.run((*CLI_ARGV, "status"), env=environment, capture_output=True, check=False).returncode
 
 
 def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(lab: Lab, tmp_path: Path) -> None:
@@ -52,6 +52,6 @@ def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(l
     until("node4 refuses the old keys", lambda: previous not in accepted[2].read_text(), TIMEOUT_S)
     assert previous in accepted[1].read_text(), "node2 was off"
     assert from_outside(tmp_path) == 0, "her certificate was signed with a key that is gone"
-    lab.power_on(2, PROGRAM)
+    lab.power_on(2, CLI_ARGV)
     until("node2 votes again", lambda: voters_up(lab) == ["node1", "node2", "node4"], TIMEOUT_S)
     assert previous not in accepted[1].read_text()

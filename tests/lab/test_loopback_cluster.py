@@ -23,7 +23,7 @@ from quorate.adapters.kernel.interfaces import list_links_and_addresses
 from quorate.adapters.process.proc import stat_fields
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.process_setup import NICE
 
 pytestmark = pytest.mark.etcd
@@ -351,7 +351,7 @@ def test_groups_and_resources_keep_their_state_when_the_whole_cluster_restarts(
         lab.power_off(number)
     assert sleepers(lab, 1) + sleepers(lab, 2) == []
     for number in (1, 2):
-        lab.power_on(number, PROGRAM)
+        lab.power_on(number, CLI_ARGV)
     # The status proves nothing at first: the database still has the state from before the restart.
     until("the group runs again", lambda: bool(sleepers(lab, 1) + sleepers(lab, 2)), TIMEOUT_S)
     assert len(sleepers(lab, 1) + sleepers(lab, 2)) == 1

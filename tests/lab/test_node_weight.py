@@ -7,7 +7,7 @@ from real_nodes.made_labs import node_states, quorate, quorate_output, run_progr
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = pytest.mark.etcd
 
@@ -31,7 +31,7 @@ def test_node_with_weight_0_has_no_vote_but_runs_groups(three_nodes: Lab) -> Non
     )
     assert shown(lab, "status")["store"]["majority"] == 2
     assert voters_up(lab) == ["node1", "node2"], "the loss cost no vote"
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
 
     done = quorate(lab, 1, "node", "set", "node3", "weight=2", "wieght=0")
     assert done.returncode == 2

@@ -20,7 +20,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import ClusterBootstrap
 from quorate.lab.plan import Machine
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.overriding import override
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
@@ -47,13 +47,13 @@ def address(machine: Machine) -> str:
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with on_loopback("d-apart", 3, "fast") as made:
-        Apart(made.plan, made.backend, made.directory, lambda _: None, PROGRAM).bring_up()
+        Apart(made.plan, made.backend, made.directory, lambda _: None, CLI_ARGV).bring_up()
         until("three nodes vote", lambda: len(shown(made, 1)["store"]["voters_up"]) == 3, TIMEOUT_S)
         yield made
 
 
 def quorate(lab: Lab, number: int, *words: str) -> tuple[int, str, str]:
-    done = backends.run(lab.backend, lab.machine(number), (*PROGRAM, *words), timeout_s=TIMEOUT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(number), (*CLI_ARGV, *words), timeout_s=TIMEOUT_S, capture=True)
     return done.returncode, done.stdout, done.stderr
 
 

@@ -14,7 +14,7 @@ from test_loopback_cluster import sleepers
 
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = pytest.mark.etcd
@@ -39,7 +39,7 @@ def group(lab: Lab, asked: int) -> tuple[str, str]:
 
 def restart(lab: Lab, number: int) -> None:
     quorate_output(lab, number, "node", "stop", f"node{number}", "--wait")
-    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(number))
+    lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(number))
 
 
 @pytest.mark.conformance("ND-01", "ND-04", "ND-05", "ND-06")
@@ -75,7 +75,7 @@ def test_without_a_majority_a_node_stops_its_groups_and_keeps_trying(lab: Lab) -
     lab.power_off(1)
     until("one vote of two is no majority: the group ends", lambda: sleepers(lab, 2, SLEEPER) == [], TIMEOUT_S)
     lab.power_off(2)
-    lab.power_on(1, PROGRAM)
+    lab.power_on(1, CLI_ARGV)
 
     def no_cluster() -> bool:
         return "cluster_not_formed" in quorate(lab, 1, "node", "list", "--json").stdout
@@ -84,5 +84,5 @@ def test_without_a_majority_a_node_stops_its_groups_and_keeps_trying(lab: Lab) -
     end = time.monotonic() + WATCHED_S
     while time.monotonic() < end:
         assert no_cluster(), "one vote of two is no majority"
-    lab.power_on(2, PROGRAM)
+    lab.power_on(2, CLI_ARGV)
     until("they have formed", lambda: node_states(lab, 1) == {"node1": "up", "node2": "up"}, TIMEOUT_S)

@@ -9,7 +9,7 @@ from real_nodes.made_labs import quorate, quorate_output, shown
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
@@ -32,7 +32,7 @@ def state(lab: Lab, name: str) -> str:
 def fail(lab: Lab, number: int) -> None:
     lab.power_off(number)
     until("it is out", lambda: state(lab, f"node{number}") in {"down", "in_quarantine"}, TIMEOUT_S)
-    lab.power_on(number, PROGRAM)
+    lab.power_on(number, CLI_ARGV)
 
 
 @pytest.mark.conformance("CF-01", "ND-19", "ND-20")
@@ -63,5 +63,5 @@ def test_quarantined_node_is_admitted_when_the_quorum_needs_it(lab: Lab) -> None
     assert state(lab, "node3") == "in_quarantine"
     lab.power_off(2)
     until("two are up again", lambda: state(lab, "node3") == "up", TIMEOUT_S)
-    lab.power_on(2, PROGRAM)
+    lab.power_on(2, CLI_ARGV)
     until("the other one is back", lambda: state(lab, "node2") == "up", TIMEOUT_S)

@@ -36,10 +36,10 @@ from servers.postgresql_programs import PROGRAMS, programs_of
 
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
-from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import WEB_SERVER, Scenario, is_web_server
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
+from quorate.lab.power_switch import FENCE_AGENT_NAME, FENCE_AGENT_SOURCE, run_power_switch
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import WEB_SERVER_ARGV, Scenario, is_web_server
 from quorate.lab.shared_disks import SharedDisks, disk_path
 from quorate.lab.type_check.replicas import FaultInjector
 from quorate.model.base import decode, encode
@@ -86,7 +86,7 @@ INSERT = (
 """Each row has the name of the node that has written it. No later row can stand in for a lost one."""
 VERSION = ("15", "18")[SEED % 2]
 """The version of the database with replicas."""
-REPOSITORY = f"{SHARED_POINT}/backups"
+REPOSITORY = f"{SHARED_MOUNT_POINT}/backups"
 ON_DISK = f"{PROGRAMS}/postgres -D /srv/disk/data -p 5433"
 
 
@@ -135,7 +135,7 @@ GROUPS = (
 PREPARE = f"""
 cat >/etc/systemd/system/web.service <<END
 [Service]
-ExecStart={" ".join(WEB_SERVER)} {GROUPS[0].address} {GROUPS[0].port}
+ExecStart={" ".join(WEB_SERVER_ARGV)} {GROUPS[0].address} {GROUPS[0].port}
 END
 cat >/etc/systemd/system/alias.service <<END
 [Service]
@@ -156,10 +156,10 @@ error_log /var/log/nginx/error.log;
 events {{}}
 http {{ access_log off; server {{ listen 80; location / {{ return 200 "$HOSTNAME"; }} }} }}
 END
-install {SHARED_POINT}/{AGENT} /usr/sbin/
+install {SHARED_MOUNT_POINT}/{FENCE_AGENT_NAME} /usr/sbin/
 install -d -o postgres {REPOSITORY}
-mkdir -p {SHARED_POINT}/$HOSTNAME /var/log/quorate
-echo "{SHARED_POINT}/$HOSTNAME /var/log/quorate none bind" >/etc/fstab
+mkdir -p {SHARED_MOUNT_POINT}/$HOSTNAME /var/log/quorate
+echo "{SHARED_MOUNT_POINT}/$HOSTNAME /var/log/quorate none bind" >/etc/fstab
 mount /var/log/quorate
 systemctl daemon-reload
 """
@@ -296,7 +296,7 @@ def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable
 def machines() -> Iterator[Machines]:
     """A cluster with a fence device, in which all groups are online."""
     with with_systemd("random", 3) as lab:
-        (lab.directory / SHARED_DIRECTORY / AGENT).write_text(AGENT_PROGRAM)
+        (lab.directory / SHARED_DIRECTORY / FENCE_AGENT_NAME).write_text(FENCE_AGENT_SOURCE)
         for node in NODES:
             shell(lab, node, PREPARE)
             sync_disk(lab, node)
@@ -304,14 +304,14 @@ def machines() -> Iterator[Machines]:
         made = Machines(lab)
         shell(lab, "node1", FILL_DISK)
         Scenario(lab, print).bring_up()
-        with power_switch(lab, made.fence):
+        with run_power_switch(lab, made.fence):
             for words in commands():
                 quorate_output(lab, 1, *shlex.split(words))
             yield made
 
 
 def commands() -> Iterator[str]:
-    yield f"fence create switch --agent {AGENT} " + " ".join(f"--node {node}={node}" for node in NODES)
+    yield f"fence create switch --agent {FENCE_AGENT_NAME} " + " ".join(f"--node {node}={node}" for node in NODES)
     for group, node in zip(GROUPS, itertools.cycle(NODES)):
         name, needs = group.name, f"[{group.name}-address]"
         create = f"resource create --group {name}"
@@ -420,7 +420,7 @@ def watched(lab: Lab, group: Group) -> Iterator[None]:
             query(lab, group, TABLE)
             options += ("--limit-ms", "1000", "--query", INSERT)
         stack.callback(check_answers, lab, group)
-        stack.enter_context(probing(lab, f"{group.address}:{group.port}", record(lab, group), options))
+        stack.enter_context(run_prober(lab, f"{group.address}:{group.port}", record(lab, group), options))
         if group.is_main_process is None:
             yield
             return

@@ -13,7 +13,7 @@ from in_soak import variant
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.lab import failover_phases
-from quorate.lab.scenario import GROUP, group_processes
+from quorate.lab.scenario import GROUP_NAME, group_processes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
@@ -38,11 +38,11 @@ def test_three_nodes_form_a_cluster_and_all_vote(cluster: Cluster) -> None:
 
 @pytest.mark.shows("generic_application")
 def test_new_group_is_online_on_its_preferred_node_and_moves_on_request(cluster: Cluster) -> None:
-    group = cluster.read_json("node3", "group", "show", GROUP)
+    group = cluster.read_json("node3", "group", "show", GROUP_NAME)
     assert (group["state"], group["owner"]) == ("online", PREFERRED_NODE)
     with under_watch(cluster):
         began_s = boot_time_s()
-        cluster.scenario.cli(1, "group", "move", GROUP, "--to", "node3", "--wait")
+        cluster.scenario.cli(1, "group", "move", GROUP_NAME, "--to", "node3", "--wait")
         cluster.until_answering("node3")
         assert cluster.owners_since(began_s) == ["node3"]
 
@@ -53,7 +53,7 @@ def check_published_times(cluster: Cluster, began_s: float, is_off_s: float) -> 
     The formula adds two commits to the bound. They get the time of a lease: nodes that are slower lose their leases.
     """
     entries, timings = failover_phases.read_logs(cluster.lab.directory, began_s), cluster.timings
-    decided_s = next(e.at_s for e in entries if e.event == "assignment" and e.fields["group_name"] == GROUP)
+    decided_s = next(e.at_s for e in entries if e.event == "assignment" and e.fields["group_name"] == GROUP_NAME)
     bound_s = cluster.scenario.cli_json("status")["takeover_bound_s"]
     assert bound_s == pytest.approx(timings.takeover_bound_s, abs=0.001)
     assert began_s + timings.declaration_wait_s < decided_s < is_off_s + timings.takeover_bound_s + timings.lease_s
@@ -70,12 +70,12 @@ def test_group_fails_over_when_its_node_loses_power_and_returns_with_it(cluster:
         assert cluster.owners_since(began_s) == [taker], "once only"
         assert cluster.states(taker)[PREFERRED_NODE] == "down"
         check_published_times(cluster, began_s, is_off_s)
-        explained = cluster.read_json(taker, "explain", "group", GROUP)
-        assert str(explained["headline"]).startswith(f"{GROUP} runs on {taker}, because {PREFERRED_NODE} failed ")
+        explained = cluster.read_json(taker, "explain", "group", GROUP_NAME)
+        assert str(explained["headline"]).startswith(f"{GROUP_NAME} runs on {taker}, because {PREFERRED_NODE} failed ")
         assert f"{PREFERRED_NODE} is down" in str(explained["nodes"])
         lost = cluster.read_json(taker, "incident", "show")
         assert str(lost["sentence"]).startswith(f"{PREFERRED_NODE} failed (")
-        assert f"group {GROUP} is online on {taker}, " in str(lost["sentence"])
+        assert f"group {GROUP_NAME} is online on {taker}, " in str(lost["sentence"])
         durations = lost["durations"]
         assert isinstance(durations, dict)
         assert min(durations[phase] for phase in ("detect_ms", "fence_ms", "start_ms")) > 0, "where the time went"
@@ -171,7 +171,7 @@ def test_clients_notice_nothing_when_the_coordinator_fails_on_another_node(
     with under_watch(cluster):
         coordinator = str(cluster.read_json(PREFERRED_NODE, "status")["coordinator"])
         if coordinator == PREFERRED_NODE:
-            cluster.scenario.cli(PREFERRED_NODE, "group", "move", GROUP, "--to", "node3", "--wait")
+            cluster.scenario.cli(PREFERRED_NODE, "group", "move", GROUP_NAME, "--to", "node3", "--wait")
         owner = cluster.scenario.owner().name
         cluster.until_answering(owner)
         began_s = boot_time_s()
@@ -223,7 +223,7 @@ def test_owner_that_only_clients_can_reach_stops_its_group_before_failover(clust
     with under_watch(cluster):
         owner = str(cluster.read_json(PREFERRED_NODE, "status")["coordinator"])
         if owner != PREFERRED_NODE:
-            cluster.scenario.cli(PREFERRED_NODE, "group", "move", GROUP, "--to", owner, "--wait")
+            cluster.scenario.cli(PREFERRED_NODE, "group", "move", GROUP_NAME, "--to", owner, "--wait")
         cluster.until_answering(owner)
         cluster.lab.partition(owner, "others", networks=["a", "b"])
         taker = cluster.until_answering(*cluster.others(owner))

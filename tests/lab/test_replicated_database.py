@@ -22,7 +22,7 @@ from servers.postgresql_programs import PROGRAMS
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import Scenario, group_processes
-from quorate.lab.type_check.replicas import ClientCommands, Clients, FaultInjector, inject_failures
+from quorate.lab.type_check.replicas import ClientCommands, FaultInjector, WriteLoad, inject_failures
 from quorate.model.base import decode, encode, replace
 from quorate.resource_host.lifecycle.state_machine import MIN_UPTIME_S
 from quorate.schema.objects import ReplicationView
@@ -68,8 +68,8 @@ def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(sc
         (replace(COMMANDS, write="true", read="echo number"), "--read does not work: it prints 'number'"),
     ):
         with pytest.raises(LabError, match=message):
-            Clients(scenario.lab, wrong, ADDRESS).try_commands()
-    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+            WriteLoad(scenario.lab, wrong, ADDRESS).try_commands()
+    with WriteLoad(scenario.lab, COMMANDS, ADDRESS) as clients:
         checks = inject_failures(trial, clients, 2, print)
         trial.wait_for_replicas()
         scenario.cli(1, "group", "start", "readers", "--wait")
@@ -207,11 +207,11 @@ def test_replicas_get_a_new_authority_with_the_keys_of_the_cluster(scenario: Sce
         issuers = answer_of(scenario, primary, question).splitlines()
         return len(issuers) == 2 and previous not in issuers
 
-    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+    with WriteLoad(scenario.lab, COMMANDS, ADDRESS) as clients:
         scenario.cli(1, "cluster", "replace-keys", "--wait")
         scenario.wait_until("both replicas have new certificates", has_new_certificates)
         assert clients.can_write()
-        check_nothing_lost(clients.lost())
+        check_nothing_lost(clients.lost_writes())
 
 
 @pytest.mark.soak
@@ -251,7 +251,7 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
     primary = primary_of(scenario)
     change("synchronous_standbys=2", "required_standbys=1")
     waits_for("ANY 2")
-    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+    with WriteLoad(scenario.lab, COMMANDS, ADDRESS) as clients:
         assert [check.fault for check in inject_failures(trial, clients, 2, print)] == ["", ""]
         trial.wait_for_replicas()
         primary = primary_of(scenario)
@@ -273,7 +273,7 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
             shell_on(scenario, member, "nft delete table ip test")
         scenario.wait_until("commits go on", lambda: answer_of(scenario, member, "TABLE waited") == "", 90)
         assert clients.can_write()
-        check_nothing_lost(clients.lost())
+        check_nothing_lost(clients.lost_writes())
     change("required_standbys=0", "never_primary_nodes=")
     trial.wait_for_replicas()
 
@@ -288,13 +288,13 @@ def test_move_goes_back_if_the_group_fails_after_the_promotion(scenario: Scenari
     program = ("--type", "generic_application", "--set", "user=root", "--set", f"command_line={DISK}/program infinity")
     scenario.cli(1, "resource", "create", "app", "--group", "db", *program, "--depends-on", "[postgres]")
     scenario.cli(1, "group", "start", "db", "--wait")
-    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+    with WriteLoad(scenario.lab, COMMANDS, ADDRESS) as clients:
         with pytest.raises(LabError, match=f"could not start on {target}.*it runs on {previous}"):
             scenario.cli(1, "group", "move", "db", "--to", target, "--wait")
         trial.wait_for_replicas()
         assert primary_of(scenario) == previous
         assert clients.can_write()
-        check_nothing_lost(clients.lost())
+        check_nothing_lost(clients.lost_writes())
     scenario.cli(1, "resource", "stop", "app", "--wait")
     scenario.cli(1, "resource", "delete", "app")
 
@@ -305,14 +305,14 @@ def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: 
     trial.wait_for_replicas()
     with pytest.raises(LabError, match=r"cannot use these properties on node1, node2 and node3: .*16mb"):
         scenario.cli(1, "resource", "set", "postgres", "settings=work_mem=16mb")
-    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+    with WriteLoad(scenario.lab, COMMANDS, ADDRESS) as clients:
         scenario.cli(1, "resource", "set", "postgres", "settings=work_mem=7MB,max_connections=50")
         scenario.wait_until("a restart is pending", lambda: pending_of(scenario) == [["max_connections"]] * 3)
         assert answer_of(scenario, primary_of(scenario), "SHOW work_mem") == "7MB\n"
         scenario.cli(1, "replica", "restart", "db")
         trial.wait_for_replicas()
         assert clients.can_write()
-        check_nothing_lost(clients.lost())
+        check_nothing_lost(clients.lost_writes())
     for node in (1, 2, 3):
         assert answer_of(scenario, node, "SHOW max_connections") == "50\n"
     local = "cd /; setpriv --reuid postgres --regid postgres --clear-groups psql -XAtc 'SELECT 1'"
@@ -386,12 +386,12 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
         scenario.cli(1, *create)
         scenario.cli(1, "group", "start", "db", "--wait")
         trial = FaultInjector(scenario, "db", random.Random(1))
-        with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+        with WriteLoad(scenario.lab, COMMANDS, ADDRESS) as clients:
             trial.wait_for_replicas()
             shell("node1", f"cat /dev/zero > {DISK}/other")
             scenario.wait_until("the group leaves the full disk", lambda: owner() not in {"", "node1"}, 60)
             assert clients.can_write()
-            check_nothing_lost(clients.lost())
+            check_nothing_lost(clients.lost_writes())
             shell("node1", f"rm {DISK}/other")
             trial.wait_for_replicas()
 
@@ -401,7 +401,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             scenario.cli(1, "group", "start", "db")
             scenario.wait_until("the group leaves the node without data", lambda: owner() not in {"", previous}, 60)
             assert clients.can_write()
-            check_nothing_lost(clients.lost())
+            check_nothing_lost(clients.lost_writes())
             trial.wait_for_replicas()
 
         # No node has the data any more. The proposed commands help.
@@ -434,7 +434,7 @@ def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
         trial = FaultInjector(scenario, "db", random.Random(1))
         trial.wait_for_replicas()
         scenario.cli(1, "resource", "set", "db/server", "settings=work_mem=7MB")  # this must not forbid the failover
-        with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+        with WriteLoad(scenario.lab, COMMANDS, ADDRESS) as clients:
             assert clients.can_write()
             shell_on(scenario, 1, f"fsfreeze --freeze {DISK}")
             try:
@@ -444,5 +444,5 @@ def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
                 assert clients.can_write()
             finally:
                 shell_on(scenario, 1, f"fsfreeze --unfreeze {DISK}")
-            check_nothing_lost(clients.lost())
+            check_nothing_lost(clients.lost_writes())
         trial.wait_for_replicas()

@@ -9,7 +9,7 @@ from kit_cases import REDIS_DIRECTORY, REDIS_FOR_AGENT
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.needs("ocf", "redis")]
 
@@ -48,7 +48,7 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     assert "READONLY" in on(cluster, 1, "redis-cli", "set", "a", "2")
     cluster.lab.power_off(3)
     wait_for(cluster, "primary", "complete", "node_down")
-    cluster.lab.power_on(3, PROGRAM)
+    cluster.lab.power_on(3, CLI_ARGV)
     on(cluster, 3, "sh", "-ec", REDIS_FOR_AGENT)
     wait_for(cluster, "primary", "complete", "complete")
     assert [on(cluster, node, "redis-cli", "get", "a") for node in (1, 2, 3)] == ["1", "1", "1"]

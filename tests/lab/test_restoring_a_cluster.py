@@ -19,7 +19,7 @@ from real_nodes.under_watch import until
 from test_loopback_cluster import sleepers
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = pytest.mark.etcd
 
@@ -81,7 +81,7 @@ def test_node_whose_files_were_replaced_by_old_ones_gets_the_current_data(lab: L
     state = next((lab.directory / "node3").rglob("identity.json")).parent
     shutil.copytree(state, tmp_path / "kept", symlinks=True)
     lab.power_off(3)
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
     until("the node is back", lambda: node_states(lab) == UP, TIMEOUT_S)
     quorate_output(lab, 1, "group", "create", "newer")
     until("it has what is new", lambda: "newer" in groups(lab, 3), TIMEOUT_S)
@@ -90,7 +90,7 @@ def test_node_whose_files_were_replaced_by_old_ones_gets_the_current_data(lab: L
     shutil.rmtree(state)
     shutil.copytree(tmp_path / "kept", state, symlinks=True)
     lab.power_off(3)
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
     until("the node is back", lambda: node_states(lab) == UP, TIMEOUT_S)
     until("it has the members' data", lambda: set(groups(lab, 3)) == {"app", "newer", "newest"}, TIMEOUT_S)
     assert groups(lab, 3) == groups(lab, 1)
@@ -118,7 +118,7 @@ def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab:
     quorate_output(lab, 2, "history", "revert", change)
     assert "kept" not in groups(lab, 1)
     lab.power_off(3)
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
     until("the node is back", lambda: node_states(lab) == UP, TIMEOUT_S)
 
 
@@ -157,7 +157,7 @@ def test_damaged_database_member_is_rebuilt_without_a_command(lab: Lab) -> None:
     (database,) = (lab.directory / "node3").rglob("store/node-3/member/snap/db")
     os.truncate(database, 8192)
     lab.power_off(3)
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
     quorate_output(lab, 2, "group", "create", "meanwhile")
 
     def is_kept_for_study() -> bool:
@@ -197,8 +197,8 @@ def test_acknowledged_changes_reach_every_node_and_need_a_majority(
     assert refused.returncode != 0
     assert "store_unavailable" in refused.stderr or "outcome_unknown" in refused.stderr
     until("one vote of three is no majority: the group ends", lambda: sleepers(lab, 2, SLEEPER) == [], TIMEOUT_S)
-    lab.power_on(1, PROGRAM)
-    lab.power_on(3, PROGRAM)
+    lab.power_on(1, CLI_ARGV)
+    lab.power_on(3, CLI_ARGV)
     until("all nodes are back", lambda: node_states(lab) == UP, TIMEOUT_S)
     for number in (1, 2, 3):
         until("the node has all", lambda n=number: written | {"after"} <= set(groups(lab, n)), TIMEOUT_S)  # type: ignore[misc]

@@ -17,7 +17,7 @@ from servers import cloud_program
 
 from quorate.lab import backends
 from quorate.lab.plan import CLIENT_NETWORK
-from quorate.lab.scenario import WEB_SERVER
+from quorate.lab.scenario import WEB_SERVER_ARGV
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [
@@ -58,7 +58,7 @@ class Routed(Cluster):
         return self.scenario.cli(on, *command.split(), *more)
 
     def add(self, name: str, listens: str, options: str) -> None:
-        program = " ".join((*WEB_SERVER, listens))
+        program = " ".join((*WEB_SERVER_ARGV, listens))
         self.quorate(f"add {name} user=root --preferred node1,node2 {options}", "--program", program)
 
     def start(self, machine: str, *words: str) -> None:
@@ -199,7 +199,7 @@ def test_anycast_address_is_on_every_node_whose_service_runs(cluster: Routed) ->
     address = "192.0.2.14"
     cluster.start_birds("client", *NODES)
     cluster.quorate("group create web copies=all")
-    program = f"command_line={' '.join(WEB_SERVER)} 0.0.0.0 8001"
+    program = f"command_line={' '.join(WEB_SERVER_ARGV)} 0.0.0.0 8001"
     cluster.quorate("resource create server --group web --type generic_application user=root restart_action=0", program)
     cluster.quorate(
         f"resource create address --group web --type ip_address --depends-on server way=routed address={address}"

@@ -14,10 +14,10 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.outages import read_probes
-from quorate.lab.plan import SHARED_POINT
-from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
+from quorate.lab.plan import SHARED_MOUNT_POINT
+from quorate.lab.power_switch import FENCE_AGENT_NAME, FENCE_AGENT_SOURCE, run_power_switch
 from quorate.lab.probes.nfs_prober import LINE_FORMAT
-from quorate.lab.probes.probing import probing
+from quorate.lab.probes.probing import run_prober
 from quorate.lab.shared_disks import SharedDisks, disk_path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("nfs")]
@@ -29,7 +29,7 @@ SHARE, ADDRESS = f"{POINT}/public", "10.77.9.104"
 WRITER = f"""
 import os
 log = os.open("{POINT}/log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
-confirmed = os.open("{SHARED_POINT}/confirmed", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+confirmed = os.open("{SHARED_MOUNT_POINT}/confirmed", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
 number = os.fstat(log).st_size // 10
 while True:
     os.write(log, b"%9d\\n" % number)
@@ -56,7 +56,7 @@ def disk() -> Iterator[SharedDisks]:
         quorate_output(
             lab, 1, "resource", "create", "data", "--group", "files", "--type", "File System", *settings, *owners
         )
-        program = f"command_line={sys.executable} {SHARED_POINT}/writer.py"
+        program = f"command_line={sys.executable} {SHARED_MOUNT_POINT}/writer.py"
         words = ("--type", "Generic Application", "--set", program, "--set", "user=root", "--depends-on", "[data]")
         quorate_output(lab, 1, "resource", "create", "writer", "--group", "files", *words)
         quorate_output(lab, 1, "group", "start", "files", "--wait")
@@ -92,7 +92,7 @@ def check_that_nothing_is_lost(disk: SharedDisks, number: int) -> None:
 def test_group_waits_for_a_proof_and_then_has_all_data_after_a_power_loss(disk: SharedDisks) -> None:
     until("the program writes", (disk.lab.directory / "shared/confirmed").exists, TIMEOUT_S)
     record = disk.lab.directory / "client.jsonl"
-    with probing(disk.lab, f"{ADDRESS}:2049", record, ("--file", f"{SHARE}/log"), "quorate.lab.probes.nfs_prober"):
+    with run_prober(disk.lab, f"{ADDRESS}:2049", record, ("--file", f"{SHARE}/log"), "quorate.lab.probes.nfs_prober"):
         until("the client of the share writes", lambda: sum(probe.ok for probe in read_probes(record)) > 10, TIMEOUT_S)
         disk.power_off(1)
     until("node1 is down", lambda: node_states(disk.lab, 2).get("node1") == "down", TIMEOUT_S)
@@ -131,16 +131,16 @@ def test_frozen_node_is_really_switched_off_before_its_disk_is_used_elsewhere(di
     lab = disk.lab
     lab.heal()
     until("node2 is up", lambda: node_states(lab, 3).get("node2") == "up", TIMEOUT_S)
-    agent = lab.directory / "shared/agents" / AGENT
+    agent = lab.directory / "shared/agents" / FENCE_AGENT_NAME
     agent.parent.mkdir()
-    agent.write_text(AGENT_PROGRAM)
+    agent.write_text(FENCE_AGENT_SOURCE)
     agent.chmod(0o755)
-    directories = f"lowerdir={SHARED_POINT}/agents:/usr/sbin"
+    directories = f"lowerdir={SHARED_MOUNT_POINT}/agents:/usr/sbin"
     for number in (1, 2, 3):
         run(disk, number, "mount", "-t", "overlay", "-o", directories, "overlay", "/usr/sbin")
-    with power_switch(lab, disk.power_off):
+    with run_power_switch(lab, disk.power_off):
         plugs = ("--node", "node1=node1", "--node", "node2=node2")
-        quorate_output(lab, 3, "fence", "create", "power-switch", "--agent", AGENT, *plugs)
+        quorate_output(lab, 3, "fence", "create", "power-switch", "--agent", FENCE_AGENT_NAME, *plugs)
         quorate_output(lab, 3, "fence", "test", "power-switch")
         lab.freeze(1)
         until("node2 has the group", lambda: owner(disk, 3) == "node2", TIMEOUT_S)

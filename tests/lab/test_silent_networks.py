@@ -17,7 +17,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.files.cgroups import cgroup_directory_of, set_frozen
 from quorate.lab.backends import processes_by_role
-from quorate.lab.scenario import GROUP, PROGRAM, group_processes
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, group_processes
 from quorate.node.etcd.member_health import election_ms_of
 from quorate.runtime.clock import boot_time_s
 
@@ -59,8 +59,8 @@ def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspensi
         assert not processes(cluster, PREFERRED_NODE, "86390")
         assert "10.77.9.100" not in cluster.execute(PREFERRED_NODE, "ip", "address")
         shown = states(cluster, PREFERRED_NODE)
-        assert (shown[GROUP], shown["echo"], shown["strict"]) == ("suspended", "suspended", "offline")
-        assert f"{GROUP} is suspended" in cluster.scenario.cli(PREFERRED_NODE, "explain", "group", GROUP)
+        assert (shown[GROUP_NAME], shown["echo"], shown["strict"]) == ("suspended", "suspended", "offline")
+        assert f"{GROUP_NAME} is suspended" in cluster.scenario.cli(PREFERRED_NODE, "explain", "group", GROUP_NAME)
         cluster.lab.heal()
         assert answer() == "during"
         cluster.until_answering(PREFERRED_NODE)
@@ -114,7 +114,7 @@ def with_setting(cluster: Cluster, name: str, value: str, previous: str) -> Iter
             yield
         finally:
             cluster.restore()
-            recipe = cluster.lab.bootstrap(lambda _: None, PROGRAM)  # the restart of a member can cause an election
+            recipe = cluster.lab.bootstrap(lambda _: None, CLI_ARGV)  # the restart of a member can cause an election
             recipe.run_with_retries(cluster.lab.machine(1), "cluster", "set", f"{name}={previous}")
         until("the leases are short again", lambda: max(left_s(cluster)) <= cluster.timings.lease_s, 120.0)
         assert (server(cluster), cluster.owners_since(began_s)) == (kept, [])

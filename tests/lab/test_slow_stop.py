@@ -13,7 +13,7 @@ from real_nodes.under_watch import until
 from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import ClusterBootstrap
 from quorate.lab.plan import Machine
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
 from quorate.runtime.overriding import override
 
@@ -37,7 +37,7 @@ class Impatient(ClusterBootstrap):
 @pytest.fixture
 def lab() -> Iterator[Lab]:
     with on_loopback("d-slow", 2) as made:
-        Impatient(made.plan, made.backend, made.directory, lambda _: None, PROGRAM).bring_up()
+        Impatient(made.plan, made.backend, made.directory, lambda _: None, CLI_ARGV).bring_up()
         until("both vote", lambda: len(voters_up(made)) == 2, TIMEOUT_S)
         yield made
 

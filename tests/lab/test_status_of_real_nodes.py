@@ -23,8 +23,8 @@ from quorate.client import Cluster as OpenedCluster
 from quorate.client import open_cluster
 from quorate.lab import backends, machine_disk
 from quorate.lab.plan import LabError
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET
 from quorate.model.cluster.versions import RELEASE, VERSION
 from quorate.schema.groups import NewGroup
 
@@ -41,7 +41,7 @@ def cluster(three_machines: Cluster) -> Iterator[Cluster]:
     """Three nodes, a group of an address and a web server, and a client of this server."""
     scenario = three_machines.scenario
     scenario.cli(1, "cluster", "set", "add_evict_delay_s=0")
-    with probing(scenario.lab, TARGET, scenario.record_path):
+    with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
         yield three_machines
 
 
@@ -135,7 +135,7 @@ def test_node_with_an_older_release_is_admitted_with_the_proposed_version(cluste
 
     def install() -> None:
         cluster.lab.power_off("node3")
-        cluster.lab.power_on("node3", PROGRAM)
+        cluster.lab.power_on("node3", CLI_ARGV)
 
     # Such a node does not ask to be admitted, so only its own status knows the reason.
     assert f"as on the other nodes: {VERSION}" in solve(cluster, "node_outside", install)
@@ -148,7 +148,7 @@ def test_last_voter_gets_a_majority_after_the_named_nodes_were_started(cluster: 
 
     def start() -> None:
         for node in ("node1", "node2"):
-            cluster.lab.power_on(node, PROGRAM)
+            cluster.lab.power_on(node, CLI_ARGV)
 
     assert "node1, node2" in solve(cluster, "database_silent_and_lease_over", start, asked="node3")
 
@@ -157,7 +157,7 @@ def test_quarantine_ends_with_the_proposed_command(cluster: Cluster) -> None:
     cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=2")
     try:
         lose(cluster, "node3")
-        cluster.lab.power_on("node3", PROGRAM)
+        cluster.lab.power_on("node3", CLI_ARGV)
         until("once is forgiven", lambda: state(cluster, "node3") == "up", TIMEOUT_S)
         lose(cluster, "node3")
         solve(cluster, "node_quarantined", lambda: cluster.lab.power_on("node3", None))
@@ -189,7 +189,7 @@ def other_release(cluster: Cluster, release: int) -> tuple[str, ...]:
     text, count = re.subn(r"RELEASE: Final = \d+", f"RELEASE: Final = {release}", file.read_text())
     assert count == 2, "the release, and the oldest release with which it works"
     file.write_text(text)
-    return ("env", f"PYTHONPATH={directory}", *PROGRAM)
+    return ("env", f"PYTHONPATH={directory}", *CLI_ARGV)
 
 
 # ---------------------------------------------------------------- groups and resources
@@ -242,11 +242,11 @@ def test_group_with_one_possible_owner_runs_again_after_the_proposed_steps(clust
 def test_group_leaves_a_forbidden_node_with_the_proposed_command(cluster: Cluster) -> None:
     make_group(cluster)
     cluster.scenario.cli(1, "group", "move", "app", "--to", PREFERRED_NODE, "--wait")
-    for name in ("app", GROUP):
+    for name in ("app", GROUP_NAME):
         cluster.scenario.cli(1, "group", "set", name, "anti_affinity_class_names=apart")
     cluster.scenario.cli(1, "group", "set", "app", "anti_affinity_enforced=yes")
     solve(cluster, "rule_broken", way=1)
-    cluster.scenario.cli(1, "group", "set", GROUP, "anti_affinity_class_names=")
+    cluster.scenario.cli(1, "group", "set", GROUP_NAME, "anti_affinity_class_names=")
 
 
 def test_failure_inside_a_resource_ends_after_a_repair_and_after_a_restart(cluster: Cluster) -> None:
@@ -296,7 +296,7 @@ def test_incomplete_forecast_is_completed_by_the_proposed_command(cluster: Clust
     cluster.scenario.cli(1, "cluster", "restore", str(backup), "--force")
 
 
-@pytest.mark.parametrize("words", ["cluster", f"group {GROUP}", "node node3", "resource server"])
+@pytest.mark.parametrize("words", ["cluster", f"group {GROUP_NAME}", "node node3", "resource server"])
 def test_maintenance_ends_with_the_proposed_command(cluster: Cluster, words: str) -> None:
     kind, *name = words.split()
     cluster.scenario.cli(1, kind, "maintenance", *name, "--reason", "new disks")
@@ -331,7 +331,7 @@ def test_scheduled_backup_succeeds_after_its_directory_was_created(cluster: Clus
 # ---------------------------------------------------------------- evictions and joins; the numbers of nodes change
 
 
-def join(cluster: Cluster, node: str, *words: str, program: tuple[str, ...] = PROGRAM) -> tuple[int, str]:
+def join(cluster: Cluster, node: str, *words: str, program: tuple[str, ...] = CLI_ARGV) -> tuple[int, str]:
     """Let a machine join the cluster, with these options instead of its own. Return the exit status and the errors."""
     machine = cluster.lab.machine(node)
     networks = [f"--network={net.name}={net.address(machine.host)}/24" for net in machine.networks if net.name in "ab"]
@@ -350,13 +350,13 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
     fault(cluster).touch()
     cluster.scenario.cli(1, "node", "evict", "node3")
     lose(cluster, "node2")
-    solve(cluster, "eviction_waits_for_vote", lambda: cluster.lab.power_on("node2", PROGRAM))
+    solve(cluster, "eviction_waits_for_vote", lambda: cluster.lab.power_on("node2", CLI_ARGV))
     for node in ("node1", "node2"):
         cluster.scenario.cli(1, "node", "pause", node)
     solve(cluster, "eviction_waits_for_group")
     fault(cluster).unlink()
     until("node3 is evicted", lambda: state(cluster, "node3") == "", TIMEOUT_S)
-    recipe = cluster.lab.bootstrap(lambda _: None, PROGRAM)
+    recipe = cluster.lab.bootstrap(lambda _: None, CLI_ARGV)
     for node in ("node1", "node2"):  # two voters have no majority while one of them restarts with new keys
         recipe.run_with_retries(cluster.lab.machine(1), "node", "resume", node)
     machine = cluster.lab.machine("node3")

@@ -7,7 +7,7 @@ from real_nodes.made_labs import on_loopback, quorate_output, shown, voters_up
 from real_nodes.under_watch import Cluster, until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.scenario import CLI_ARGV, Scenario
 
 pytestmark = pytest.mark.etcd
 
@@ -21,7 +21,7 @@ def problems(lab: Lab) -> set[str]:
 @pytest.mark.soak
 def test_reached_expulsion_limit_is_reported_and_an_operator_can_resume_failover() -> None:
     with on_loopback("d-radius", 5) as lab:
-        lab.bootstrap(lambda _: None, PROGRAM).bring_up()
+        lab.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         until("all vote", lambda: len(voters_up(lab)) == 5, TIMEOUT_S)
         quorate_output(lab, 1, "cluster", "set", "expulsion_limit=1")
         lab.power_off(5)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from in_soak import first, variant
 
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 from quorate.runtime.own_programs import python_module
 
 pytestmark = pytest.mark.root
@@ -46,7 +46,7 @@ def check(directory: Path, file: Path, *options: str) -> dict[str, tuple[str, st
     """Run `quorate resource type check --lab`. Return fault and remedy of each broken rule, without mere advice."""
     command = [*python_module("quorate"), "resource", "type", "check", str(file), "--lab", "--json", *options]
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv(DIRECTORY_ENVIRONMENT, str(directory / "lab"))
+        patch.setenv(LAB_DIRECTORY_ENV_VAR, str(directory / "lab"))
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert not (directory / "lab").exists(), "the machine is removed"
     checks = json.loads(done.stdout)["checks"]

@@ -16,9 +16,9 @@ from servers.postgresql_programs import PROGRAMS
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT
+from quorate.lab.plan import CLIENT_MACHINE_NAME
 from quorate.lab.scenario import Scenario
-from quorate.lab.type_check.replicas import ADDRESS
+from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP
 
 pytestmark = [
     pytest.mark.root,
@@ -98,12 +98,14 @@ def group(lab: Lab, name: str, words: str) -> Iterator[None]:
 
 
 def sql(lab: Lab, statement: str) -> str:
-    return shell(lab, CLIENT, f"timeout 10 psql -U postgres -XAtq -h {ADDRESS} -c {shlex.quote(statement)}")
+    return shell(
+        lab, CLIENT_MACHINE_NAME, f"timeout 10 psql -U postgres -XAtq -h {TEST_VIRTUAL_IP} -c {shlex.quote(statement)}"
+    )
 
 
 @pytest.fixture(scope="module")
 def created(lab: Lab) -> Iterator[None]:
-    with group(lab, "db", f"--postgresql --address {ADDRESS}/24 'access=host all all all trust'"):
+    with group(lab, "db", f"--postgresql --address {TEST_VIRTUAL_IP}/24 'access=host all all all trust'"):
         assert sql(lab, "CREATE TABLE written AS SELECT 7") == ""
         yield
 

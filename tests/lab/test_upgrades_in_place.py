@@ -37,5 +37,7 @@ def test_no_lease_ends_and_no_answer_is_missing_during_upgrades(three_machines: 
             upgrade(three_machines, count)
         assert logs.stops() == []
         assert group_processes(lab, lab.machine(PREFERRED_NODE)) == programs
-        probes = outages.between(outages.read_probes(three_machines.scenario.record_path), began_s * 1000, math.inf)
+        probes = outages.probes_between(
+            outages.read_probes(three_machines.scenario.record_path), began_s * 1000, math.inf
+        )
         assert {probe.result for probe in probes} == {"ok"}, "no answer is missing; `bench/upgrade.py` measures delays"

@@ -13,8 +13,8 @@ import pytest
 from quorate.core.validation.report import build_report
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
+from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.settings import Settings
 from quorate.node.validation.initiator import measure_machines
 from quorate.node.validation.session import open_command_session
@@ -38,18 +38,18 @@ def block(lab: Lab, number: int, sender: str) -> None:
 
 def validate_before_joining(lab: Lab, shared: Path) -> dict[str, Any]:
     """Create a cluster on the first machine, and validate the second one, which wants to join it. Return the report."""
-    recipe, (node, new) = lab.bootstrap(lambda _: None, PROGRAM), lab.plan.node_machines
+    recipe, (node, new) = lab.bootstrap(lambda _: None, CLI_ARGV), lab.plan.node_machines
     recipe.create(node)
     recipe.run(node)
     recipe.run_with_retries(node, "status")
     block(lab, 1, "10.77.2.2")
     words = lab.backend.command(
-        node, (*PROGRAM, "validate", "--join", "--wait-for", "1", "--storage", str(shared), "--json")
+        node, (*CLI_ARGV, "validate", "--join", "--wait-for", "1", "--storage", str(shared), "--json")
     )
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as waiting:
         assert waiting.stderr is not None
         told = waiting.stderr.readline()
-        took_part = backends.run(lab.backend, new, (*PROGRAM, *told.partition(": quorate ")[2].split()), capture=True)
+        took_part = backends.run(lab.backend, new, (*CLI_ARGV, *told.partition(": quorate ")[2].split()), capture=True)
         output, errors = waiting.communicate(timeout=60)
     assert took_part.returncode == 0, took_part.stderr
     assert output, told + errors
@@ -59,7 +59,7 @@ def validate_before_joining(lab: Lab, shared: Path) -> dict[str, Any]:
 
 @pytest.mark.conformance("VA-02")
 def test_machines_are_validated_before_they_are_members(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "lab"))
+    monkeypatch.setenv(LAB_DIRECTORY_ENV_VAR, str(tmp_path / "lab"))
     try:
         lab = Lab.create("validation", 2, "fast", namespaces=True)
         block(lab, 2, "10.77.1.1")

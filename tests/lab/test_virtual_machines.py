@@ -12,7 +12,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import SHARED_POINT
+from quorate.lab.plan import SHARED_MOUNT_POINT
 from quorate.resources.virtual_machine import MARKER_OPTIONS
 
 pytestmark = [
@@ -43,7 +43,7 @@ DEFINITION = f"""
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type="file" device="disk">
-      <driver name="qemu" type="raw" cache="none"/><source file="{SHARED_POINT}/disk"/><target dev="hda" bus="ide"/>
+      <driver name="qemu" type="raw" cache="none"/><source file="{SHARED_MOUNT_POINT}/disk"/><target dev="hda" bus="ide"/>
     </disk>
     <serial type="file"><source path="{SERIAL}"/></serial>
   </devices>
@@ -74,7 +74,7 @@ def lab() -> Iterator[Lab]:
             run(made, number, "sh", "-c", LIBVIRT, "sh", str(number), hosts)
         settings = {
             "domain": "guest",
-            "definition": f"{SHARED_POINT}/guest.xml",
+            "definition": f"{SHARED_MOUNT_POINT}/guest.xml",
             "migrate_to": "qemu+tcp://{node}/system",
             "migration_options": "--unsafe",
             "stop_grace_s": "1",
@@ -96,7 +96,7 @@ def test_virtual_machine_moves_to_another_node_without_a_restart(lab: Lab) -> No
 
 
 def test_machine_that_runs_already_is_not_added_on_another_node(lab: Lab) -> None:
-    refused = quorate(lab, 1, "add", "twice", "--vm", f"{SHARED_POINT}/guest.xml", "domain=guest")
+    refused = quorate(lab, 1, "add", "twice", "--vm", f"{SHARED_MOUNT_POINT}/guest.xml", "domain=guest")
     assert "already runs on node2" in refused.stderr
 
 

@@ -14,7 +14,7 @@ from real_nodes.under_watch import until
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.paths import ROOT_VARIABLE
 
 pytestmark = pytest.mark.etcd
@@ -45,7 +45,7 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     settings.write_text(f'{without_watchdog}watchdog = "{dog}"\nwatchdog_timeout_s = {TIMEOUT_S}\n')
     lab.power_off(3)
     assert told(dog) == {}
-    lab.power_on(3, PROGRAM)
+    lab.power_on(3, CLI_ARGV)
     until("it is armed", lambda: told(dog).get("armed") is True, LIMIT_S)
     until("it is up again", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)
     run_program(lab, "db", "/bin/sleep 86394.5", "--preferred", "node3", "--set", "required_proof=watchdog")
@@ -68,5 +68,5 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     until("the node has ended", lambda: not lab.backend.processes(machine), LIMIT_S)
     assert told(dog)["armed"] is False
     settings.write_text(without_watchdog)
-    lab.bootstrap(lambda _: None, PROGRAM).run(machine)
+    lab.bootstrap(lambda _: None, CLI_ARGV).run(machine)
     until("it is up again", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)

@@ -18,7 +18,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.systemd_machine import SYSTEM_ENVIRONMENT
+from quorate.lab.systemd_machine import ROOTFS_ENV_VAR
 from quorate.model.cluster.versions import VERSION
 
 pytestmark = [
@@ -112,7 +112,7 @@ def three_machines(name: str, system: Path, package: Path) -> Iterator[Lab]:
     shutil.copy(package, system / "root")
     install, four = commands("README.md", "Install")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv(SYSTEM_ENVIRONMENT, str(system))
+        patch.setenv(ROOTFS_ENV_VAR, str(system))
         with with_systemd(name, 3) as made:
             allow_logins(made, 1)
             for number in (1, 2, 3):

@@ -15,8 +15,8 @@ from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import SHARED_POINT
-from quorate.lab.type_check.replicas import ADDRESS
+from quorate.lab.plan import SHARED_MOUNT_POINT
+from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP
 from quorate.node.etcd.release_check import version_of
 
 pytestmark = [
@@ -113,18 +113,18 @@ def until_replicated(lab: Lab) -> None:
 
 
 def sql(lab: Lab, statement: str) -> str:
-    return execute(lab, 1, f'timeout 60 psql -U postgres -XAtq -h {ADDRESS} -c "{statement}"').strip()
+    return execute(lab, 1, f'timeout 60 psql -U postgres -XAtq -h {TEST_VIRTUAL_IP} -c "{statement}"').strip()
 
 
 def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(previous: Path, newer: Path) -> None:
     """The standby of the agent shares its resource host with a program, so this host outlives the upgrade."""
     with cluster_of(previous) as lab:
         for number in (1, 2, 3):
-            execute(lab, number, f"{REDIS_FOR_AGENT} install -d -o postgres {SHARED_POINT}/backups")
+            execute(lab, number, f"{REDIS_FOR_AGENT} install -d -o postgres {SHARED_MOUNT_POINT}/backups")
         for words in (
             (
-                f"add db --preferred node1 --postgresql --address {ADDRESS}/24 'access=host all all all trust' "
-                f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4,repo1-bundle=y"
+                f"add db --preferred node1 --postgresql --address {TEST_VIRTUAL_IP}/24 'access=host all all all trust' "
+                f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4,repo1-bundle=y"
             ),
             "group create cache --preferred node1",
             (

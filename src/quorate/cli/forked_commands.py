@@ -21,7 +21,7 @@ from typing import Final, NoReturn
 
 from quorate.adapters.process import kernel
 from quorate.cli.main import main as quorate
-from quorate.lab.commands import ExecutionTarget, Request
+from quorate.lab.commands import CommandRequest, ExecutionTarget
 from quorate.model.base import decode
 
 MAX_REQUEST_BYTES: Final = 200_000
@@ -44,7 +44,7 @@ def main(descriptor: int) -> None:
                 os.set_inheritable(received, False)
             if os.fork() == 0:
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-                _serve_request(decode(message, Request), *descriptors)
+                _serve_request(decode(message, CommandRequest), *descriptors)
             for received in descriptors:
                 os.close(received)
 
@@ -58,7 +58,7 @@ def _load() -> None:
     gc.freeze()  # otherwise a garbage collection in a fork would copy all memory pages
 
 
-def _serve_request(request: Request, link: int, output: int, errors: int) -> NoReturn:
+def _serve_request(request: CommandRequest, link: int, output: int, errors: int) -> NoReturn:
     """Run a command on a machine and report its exit status. Kill it if the caller disconnects."""
     os.dup2(output, 1)
     os.dup2(errors, 2)
@@ -89,7 +89,7 @@ def _enter(execution_target: ExecutionTarget) -> None:
             os.close(namespace)
 
 
-def _command(request: Request) -> NoReturn:
+def _command(request: CommandRequest) -> NoReturn:
     os.environ.clear()
     os.environ.update(request.environment)
     status: object = None

@@ -22,10 +22,10 @@ from quorate.demo.run import LAB_NAME, OUTAGE_TOLERANCE_MS, Demo, WebServerDemo
 from quorate.demo.services import ServicesDemo
 from quorate.demo.two_nodes import TwoNodeDemo
 from quorate.lab.cluster import destroy_lab
-from quorate.lab.loopback import WEAK_ISOLATION
+from quorate.lab.loopback import WEAK_ISOLATION_WARNING
 from quorate.lab.plan import LabError, default_directory
-from quorate.lab.privileges import why_no_namespaces
-from quorate.lab.scenario import GROUP, group_processes, prefer_own_programs
+from quorate.lab.privileges import namespaces_unavailable_reason
+from quorate.lab.scenario import GROUP_NAME, group_processes, prepend_venv_to_path
 from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
@@ -53,7 +53,7 @@ class ThreeNodeDemo(WebServerDemo):
         )
         self.step(
             "the group is moved to node3",
-            lambda: self.cli("group", "move", GROUP, "--to", "node3"),
+            lambda: self.cli("group", "move", GROUP_NAME, "--to", "node3"),
             max_outage_ms=OUTAGE_TOLERANCE_MS,
         )
         self.step("node3 is drained", lambda: self.cli("node", "drain", "node3"), max_outage_ms=OUTAGE_TOLERANCE_MS)
@@ -121,11 +121,11 @@ def main() -> int:
     )
     options = parser.parse_args()
     replace_unprintable_characters()
-    prefer_own_programs()
+    prepend_venv_to_path()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, _interrupted)
     chosen = ServicesDemo if options.services else TwoNodeDemo if options.two_nodes else ThreeNodeDemo
-    if reason := why_no_namespaces():
+    if reason := namespaces_unavailable_reason():
         if chosen.systemd:
             print_problem(error("demo_without_namespaces", reason=reason))
             return ExitStatus.REFUSED
@@ -143,7 +143,7 @@ def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
     try:
         demo = chosen(profile)
         if demo.scenario.lab.has_weak_isolation:
-            demo.say(WEAK_ISOLATION)
+            demo.say(WEAK_ISOLATION_WARNING)
         demo.run()
         if keep:
             demo.restart_all_nodes()

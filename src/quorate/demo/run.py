@@ -13,8 +13,8 @@ from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab
 from quorate.lab.privileges import can_use_namespaces
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, Scenario
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import GROUP_NAME, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
@@ -121,7 +121,7 @@ class WebServerDemo(Demo):
         self.check("the service responds again", passed=bool(result.node_after))
 
     def _explanation(self) -> list[str]:
-        explanation = self.scenario.cli(self.running_node(), "explain", "group", GROUP).strip().splitlines()
+        explanation = self.scenario.cli(self.running_node(), "explain", "group", GROUP_NAME).strip().splitlines()
         until = next(
             (number for number, line in enumerate(explanation) if line.startswith(("Other nodes", "Nodes"))),
             len(explanation),
@@ -137,8 +137,8 @@ class WebServerDemo(Demo):
         scenario.bring_up()
         self.read_takeover_bound()
         target = scenario.create_group(self.preferred)
-        self.say(f"group {GROUP} is online: a web server at {target}")
-        with probing(scenario.lab, target, scenario.record_path):
+        self.say(f"group {GROUP_NAME} is online: a web server at {target}")
+        with run_prober(scenario.lab, target, scenario.record_path):
             self.steps()
         probes = outages.read_probes(scenario.record_path)
         both = outages.find_split_brain(probes)

@@ -26,10 +26,10 @@ from typing import Final
 from quorate.cli.terminal import echo
 from quorate.demo.run import OUTAGE_TOLERANCE_MS, Demo
 from quorate.lab import backends, outages
-from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
-from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
+from quorate.lab.power_switch import FENCE_AGENT_NAME, FENCE_AGENT_SOURCE, run_power_switch
 from quorate.lab.probes.nfs_prober import LINE_FORMAT
-from quorate.lab.probes.probing import probing
+from quorate.lab.probes.probing import run_prober
 from quorate.lab.shared_disks import SharedDisks, disk_path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
@@ -37,11 +37,13 @@ from quorate.runtime.shell_scripts import read_script
 
 REPOSITORY_ROOT: Final = Path(__file__).resolve().parents[3]
 TUTORIAL_PATH: Final = "docs/howto/write-a-resource-type.md"
-POSTGRESQL_DATA_DIRECTORY: Final = f"{SHARED_POINT}/database"
+POSTGRESQL_DATA_DIRECTORY: Final = f"{SHARED_MOUNT_POINT}/database"
 COMMAND_TIMEOUT_S: Final = 120.0
 RECOVERY_TIMEOUT_S: Final = 60.0
 
-PREPARE_MACHINE_SCRIPT: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_POINT, AGENT=AGENT)
+PREPARE_MACHINE_SCRIPT: Final = read_script(
+    __file__, "prepare-machine", SHARED_POINT=SHARED_MOUNT_POINT, AGENT=FENCE_AGENT_NAME
+)
 
 CREATE_DATABASE_SCRIPT: Final = read_script(__file__, "make-database", DATA=POSTGRESQL_DATA_DIRECTORY)
 
@@ -65,7 +67,7 @@ class DemoService:
     """Milliseconds that the service itself may take to start, while other services are also starting."""
     probe: tuple[str, ...] = ("--every-ms", "20")
     prober: str = "quorate.lab.probes.prober"
-    threshold_ms: float = outages.THRESHOLD_MS
+    threshold_ms: float = outages.OUTAGE_THRESHOLD_MS
     """Gaps between two responses up to this length do not count as an outage."""
 
     @property
@@ -124,11 +126,11 @@ class ServicesDemo(Demo):
             self._set_up_disks(stack)
             self._create_groups()
             for machine in scenario.lab.plan.node_machines:  # the installation must survive a power loss
-                self._shell(machine.name, f"sync --file-system / {SHARED_POINT}")
+                self._shell(machine.name, f"sync --file-system / {SHARED_MOUNT_POINT}")
             for service in SERVICES:
                 target = f"{service.address}:{service.port}"
                 record = self._record(service)
-                stack.enter_context(probing(scenario.lab, target, record, service.probe, service.prober))
+                stack.enter_context(run_prober(scenario.lab, target, record, service.probe, service.prober))
             self._steps()
         self._check_at_the_end()
 
@@ -164,9 +166,11 @@ class ServicesDemo(Demo):
             r"^```python\n(.*?)^```$", (REPOSITORY_ROOT / TUTORIAL_PATH).read_text(), re.DOTALL | re.MULTILINE
         )
         (shared / "static_site.py").write_text(code)
-        (shared / AGENT).write_text(AGENT_PROGRAM)
+        (shared / FENCE_AGENT_NAME).write_text(FENCE_AGENT_SOURCE)
         for machine in lab.plan.node_machines:
-            self._shell(machine.name, f"dpkg --force-unsafe-io -i {SHARED_POINT}/quorate.deb; {PREPARE_MACHINE_SCRIPT}")
+            self._shell(
+                machine.name, f"dpkg --force-unsafe-io -i {SHARED_MOUNT_POINT}/quorate.deb; {PREPARE_MACHINE_SCRIPT}"
+            )
         self.say("Quorate is installed on all machines")
 
     def _set_up_disks(self, stack: ExitStack) -> None:
@@ -177,9 +181,9 @@ class ServicesDemo(Demo):
         for machine in lab.plan.node_machines:
             self.disks.attach(machine.name)
         self._shell("node1", FILL_DISKS_SCRIPT)
-        stack.enter_context(power_switch(lab, self.disks.power_off))
+        stack.enter_context(run_power_switch(lab, self.disks.power_off))
         plugs = [word for machine in lab.plan.node_machines for word in ("--node", f"{machine.name}={machine.name}")]
-        self.cli("fence", "create", "power-switch", "--agent", AGENT, *plugs)
+        self.cli("fence", "create", "power-switch", "--agent", FENCE_AGENT_NAME, *plugs)
         self.cli("fence", "test", "power-switch")
         self.say("all machines see two disks, and a fence device can switch each machine off")
 
@@ -241,8 +245,8 @@ class ServicesDemo(Demo):
         )
         after = self._owners()
         for service in services:
-            probes = outages.between(self._probes(service), began_s * 1000 - 200, boot_time_s() * 1000)
-            length_ms = outages.longest_ms(probes, service.threshold_ms)
+            probes = outages.probes_between(self._probes(service), began_s * 1000 - 200, boot_time_s() * 1000)
+            length_ms = outages.longest_outage_ms(probes, service.threshold_ms)
             limit = max_outage_ms + service.start_ms
             moved = f"{before[service.group]} → {after[service.group]}"
             what = f"{service.what}: interrupted for {length_ms:.0f} ms, at most {limit:.0f} ms ({moved})"
@@ -301,7 +305,7 @@ class ServicesDemo(Demo):
 
     def _has_recovered(self, service: DemoService, began_s: float) -> bool:
         """Return True if the service responds, and any failure since this time is over or had no effect."""
-        probes = outages.between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
+        probes = outages.probes_between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
         return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
 
     def _owners(self) -> dict[str, str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.demo.run import OUTAGE_TOLERANCE_MS, WebServerDemo
 from quorate.lab.plan import LabError
-from quorate.lab.scenario import GROUP, PROGRAM
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
@@ -72,7 +72,7 @@ class TwoNodeDemo(WebServerDemo):
         """Move the group to the node that controls the quorum storage. Return that node's name."""
         storage_holder = self.holder()
         if self.scenario.owner().name != storage_holder:
-            self.cli("group", "move", GROUP, "--to", storage_holder, "--wait")
+            self.cli("group", "move", GROUP_NAME, "--to", storage_holder, "--wait")
         return storage_holder
 
     def start_stale_node(self, owner: str, other: str) -> None:
@@ -89,7 +89,7 @@ class TwoNodeDemo(WebServerDemo):
 
         def start() -> float:
             began_s = lab.power_off(owner)
-            lab.power_on(other, program=PROGRAM)
+            lab.power_on(other, program=CLI_ARGV)
             self.scenario.wait_until(
                 f"{other} forms the cluster and has the group", lambda: self.scenario.serving_node() == other
             )
@@ -101,7 +101,7 @@ class TwoNodeDemo(WebServerDemo):
         self.check(
             f"the group that was created while {other} was off still exists", passed="written-while-away" in groups
         )
-        lab.power_on(owner, program=PROGRAM)
+        lab.power_on(owner, program=CLI_ARGV)
 
     def interrupt_storage(self) -> float:
         """Take the quorum storage away from both nodes, and give it back. Without it, two of three votes remain."""

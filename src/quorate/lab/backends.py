@@ -25,14 +25,14 @@ from quorate.lab.plan import Machine
 from quorate.model.quorum.configuration import MEMBER_NAME
 from quorate.runtime.own_programs import python_module
 
-MODULES: Final = {
+PROCESS_MODULES: Final = {
     "sentinel": "quorate.node.sentinel.sentinel",
     "service": "quorate.node.service.service",
     "host": "quorate.resource_host",
     "console": "quorate.web.server",
     "storage": "quorate.node.quorum.storage_process",
 }
-ROLES: Final = (*MODULES, "etcd", "quorum")
+PROCESS_ROLES: Final = (*PROCESS_MODULES, "etcd", "quorum")
 """The names of a node's processes, by which fault injection selects them."""
 
 SIGNAL_TIMEOUT_S: Final = 5.0
@@ -147,8 +147,8 @@ def run(
 
     With `capture`, a `quorate` command is forked from a process that has already imported `quorate`, to save time.
     """
-    own = len(commands.PROGRAM)
-    if capture and tuple(argv[:own]) == commands.PROGRAM:
+    own = len(commands.QUORATE_ARGV)
+    if capture and tuple(argv[:own]) == commands.QUORATE_ARGV:
         return commands.run(backend.execution_target(machine), argv[own:], backend.environment(machine), timeout_s)
     return subprocess.run(
         backend.command(machine, argv),
@@ -188,11 +188,13 @@ def base_environment() -> dict[str, str]:
     return {**os.environ, "PATH": path}
 
 
-def role_of(arguments: Sequence[str]) -> str | None:
+def process_role(arguments: Sequence[str]) -> str | None:
     """Identify a Quorate process, such as `sentinel` or `etcd`, by its argv. Return None for other programs."""
     if arguments and Path(arguments[0]).name == "etcd":
         return "quorum" if f"--name={MEMBER_NAME}" in arguments else "etcd"
-    return next((role for role, module in MODULES.items() if tuple(arguments[2:4]) == python_module(module)[2:]), None)
+    return next(
+        (role for role, module in PROCESS_MODULES.items() if tuple(arguments[2:4]) == python_module(module)[2:]), None
+    )
 
 
 def processes_by_role(pids: Iterable[int]) -> dict[str, list[int]]:
@@ -201,7 +203,7 @@ def processes_by_role(pids: Iterable[int]) -> dict[str, list[int]]:
     for pid in pids:
         with contextlib.suppress(OSError):
             arguments = Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").split("\0")
-            if (role := role_of(arguments)) is not None:
+            if (role := process_role(arguments)) is not None:
                 found.setdefault(role, []).append(pid)
     return found
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 WAIT_TIMEOUT_S: Final = 10.0
-KILL_RETRY_S: Final = 0.1
+KILL_RETRY_INTERVAL_S: Final = 0.1
 
 
 def find_root() -> Path | None:
@@ -60,7 +60,7 @@ def kill(group: Path) -> bool:
     while time.monotonic() < deadline_s:
         with _ignore_removed():
             (group / "cgroup.kill").write_text("1")
-        if _wait(group, "populated", "0", KILL_RETRY_S):
+        if _wait(group, "populated", "0", KILL_RETRY_INTERVAL_S):
             return True
     return False
 

@@ -22,31 +22,31 @@ from typing import Final
 from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER
 from quorate.files.paths import UnsafePath, locate_file
 from quorate.lab import backends, qemu
-from quorate.lab.backends import ROLES, Backend, Partition, error_text
-from quorate.lab.cluster_start import RUN_LOG, ClusterBootstrap, ProgressCallback
-from quorate.lab.ledger import Ledger
-from quorate.lab.loopback import Loopback, choose_block
-from quorate.lab.namespaces import Namespaces
+from quorate.lab.backends import PROCESS_ROLES, Backend, Partition, error_text
+from quorate.lab.cluster_start import NODE_LOG_FILE, ClusterBootstrap, ProgressCallback
+from quorate.lab.ledger import CleanupLedger
+from quorate.lab.loopback import LoopbackBackend, choose_loopback_prefix
+from quorate.lab.namespaces import NamespaceBackend
 from quorate.lab.plan import (
     LEDGER_FILE,
     MAX_NODES,
     SHARED_DIRECTORY,
-    SHARED_POINT,
-    SWITCH,
-    Hardware,
+    SHARED_MOUNT_POINT,
+    SWITCH_MACHINE_NAME,
     LabError,
+    LabPlan,
     Machine,
     Network,
-    Plan,
+    VirtualMachineSettings,
     default_directory,
     parse_networks,
 )
-from quorate.lab.virtual_machines import VirtualMachines
+from quorate.lab.virtual_machines import VirtualMachineBackend
 from quorate.node.hardening import lock_with_timeout
 from quorate.runtime.clock import boot_time_s
 
 LOCK_TIMEOUT_S: Final = 10.0
-OTHERS: Final = "others"
+ALL_OTHERS_KEYWORD: Final = "others"
 """In a partition command, the keyword for all machines except the other one named."""
 
 
@@ -63,19 +63,19 @@ class MachineStatus:
 class Lab:
     """A test cluster on this host. Its methods inject faults, and start and stop machines."""
 
-    def __init__(self, plan: Plan, directory: Path) -> None:
+    def __init__(self, plan: LabPlan, directory: Path) -> None:
         self.plan = plan
         self.directory = directory
         self.backend: Backend
         if plan.hardware:
-            self.backend = VirtualMachines(plan, plan.hardware, directory)
+            self.backend = VirtualMachineBackend(plan, plan.hardware, directory)
         else:
-            self.backend = Namespaces(plan, directory) if plan.namespaces else Loopback(directory)
+            self.backend = NamespaceBackend(plan, directory) if plan.namespaces else LoopbackBackend(directory)
 
     @property
-    def virtual(self) -> VirtualMachines:
+    def vm_backend(self) -> VirtualMachineBackend:
         """Return the backend for faults that need virtual machines. Raise LabError in other labs."""
-        if not isinstance(self.backend, VirtualMachines):
+        if not isinstance(self.backend, VirtualMachineBackend):
             raise LabError("lab_without_virtual_machines", lab=self.plan.name)
         return self.backend
 
@@ -91,8 +91,8 @@ class Lab:
         """Return the lab with this name. Raise LabError if there is no such lab."""
         directory = default_directory(name)
         if directory.exists():
-            _require_own(directory)
-        return Lab(Plan.read(directory), directory)
+            _require_safe_ownership(directory)
+        return Lab(LabPlan.read(directory), directory)
 
     @staticmethod
     def create(
@@ -104,13 +104,15 @@ class Lab:
         quorum: str = "",
         systemd: bool = False,
         console: bool = True,
-        hardware: Hardware | None = None,
+        hardware: VirtualMachineSettings | None = None,
     ) -> Lab:
         """Create a lab whose machines have power and networks, but no cluster yet. Remove it again on failure."""
         directory = default_directory(name)
-        block = choose_block(directory, min(nodes, MAX_NODES))
+        block = choose_loopback_prefix(directory, min(nodes, MAX_NODES))
         systemd = systemd or hardware is not None
-        plan = Plan(name, nodes, profile, secrets.token_hex(4), namespaces, quorum, block, systemd, console, hardware)
+        plan = LabPlan(
+            name, nodes, profile, secrets.token_hex(4), namespaces, quorum, block, systemd, console, hardware
+        )
         try:
             directory.mkdir(parents=True, mode=0o755)
         except FileExistsError:
@@ -118,7 +120,7 @@ class Lab:
                 raise LabError("lab_exists", folder=directory, lab=name) from None
             raise LabError("lab_folder_in_use", folder=directory) from None
         try:
-            _require_own(directory)
+            _require_safe_ownership(directory)
         except LabError:
             directory.rmdir()
             raise
@@ -126,14 +128,14 @@ class Lab:
             (directory / LEDGER_FILE).touch()
             (directory / SHARED_DIRECTORY).mkdir()
             if hardware:
-                plan = replace(plan, hardware=qemu.prepare(directory, hardware))
+                plan = replace(plan, hardware=qemu.prepare_image(directory, hardware))
             plan.write(directory)
             lab = Lab(plan, directory)
             with lab.locked():
                 for machine in plan.machines:
                     lab.backend.power_on(machine)
             for machine in plan.node_machines if hardware else ():
-                lab.virtual.wait_for_boot(machine)
+                lab.vm_backend.wait_for_boot(machine)
         except BaseException:
             destroy_lab(directory)
             raise
@@ -168,10 +170,10 @@ class Lab:
             began_s = boot_time_s()
             self.backend.power_on(machine, bare=program is None)
         if self.plan.hardware and machine.number:
-            self.virtual.wait_for_boot(machine)
+            self.vm_backend.wait_for_boot(machine)
         if self.plan.systemd:
             return began_s  # systemd starts the node
-        if program is not None and machine.number and (self.directory / machine.name / RUN_LOG).exists():
+        if program is not None and machine.number and (self.directory / machine.name / NODE_LOG_FILE).exists():
             self.bootstrap(lambda _: None, program).run(machine)
         return began_s
 
@@ -183,7 +185,7 @@ class Lab:
         if self.plan.hardware:
             raise LabError("lab_without_shared_folder")
         shared = str(self.directory / SHARED_DIRECTORY)
-        argv = ("mount", "--bind", shared, SHARED_POINT) if available else ("umount", "-l", SHARED_POINT)
+        argv = ("mount", "--bind", shared, SHARED_MOUNT_POINT) if available else ("umount", "-l", SHARED_MOUNT_POINT)
         with self.locked():
             began_s = boot_time_s()
             done = backends.run(self.backend, machine, argv, timeout_s=10.0, capture=True)
@@ -219,7 +221,7 @@ class Lab:
 
     def partition_all(self, networks: Sequence[str] = ()) -> float:
         """Simulate a network outage, like a switch restart: drop all packets on `networks` (default: all)."""
-        machines = [machine for machine in self.plan.machines if machine.name != SWITCH]
+        machines = [machine for machine in self.plan.machines if machine.name != SWITCH_MACHINE_NAME]
         pairs = list(itertools.permutations(machines, 2))
         began_s = boot_time_s()
         self.backend.partition(
@@ -265,7 +267,7 @@ class Lab:
         All processes are looked up before the first one is killed.
         """
         machine = self.machine(name_or_number)
-        found = self._processes(machine, ROLES if "all" in roles else roles)
+        found = self._processes(machine, PROCESS_ROLES if "all" in roles else roles)
         began_s = boot_time_s()
         self.backend.kill(machine, found)
         return began_s
@@ -298,10 +300,10 @@ class Lab:
         return found
 
     def _pairs(self, one: str, other: str) -> list[tuple[Machine, Machine]]:
-        if one == OTHERS:
+        if one == ALL_OTHERS_KEYWORD:
             return [(first, second) for second, first in self._pairs(other, one)]
         origin = self.machine(one)
-        if other != OTHERS:
+        if other != ALL_OTHERS_KEYWORD:
             to = self.machine(other)
             if to == origin:
                 raise LabError("machine_named_twice", machine=origin.name)
@@ -320,14 +322,14 @@ def destroy_lab(directory: Path) -> bool:
     """
     if not directory.exists():
         return False
-    _require_own(directory)
+    _require_safe_ownership(directory)
     if any(directory.iterdir()) and not (directory / LEDGER_FILE).exists():
         raise LabError("folder_is_no_lab", folder=directory, file=LEDGER_FILE)
     with _locked(directory):
-        left = Ledger(directory / LEDGER_FILE).clean_up()
+        left = CleanupLedger(directory / LEDGER_FILE).clean_up()
         for machine in _loopback_machines(directory):
             try:
-                Loopback(directory).power_off(machine)
+                LoopbackBackend(directory).power_off(machine)
             except LabError as problem:
                 left.append(problem.problem.what)
         if left:
@@ -342,7 +344,7 @@ def destroy_lab(directory: Path) -> bool:
     return True
 
 
-def _require_own(directory: Path) -> None:
+def _require_safe_ownership(directory: Path) -> None:
     """Raise LabError if another user owns the lab's directory or could replace it.
 
     Root enters the namespaces of the processes listed there, so another user could run programs as root.
@@ -359,7 +361,7 @@ def _require_own(directory: Path) -> None:
 
 def _loopback_machines(directory: Path) -> tuple[Machine, ...]:
     try:
-        plan = Plan.read(directory)
+        plan = LabPlan.read(directory)
     except LabError:  # no plan was written, so no machine can run
         return ()
     return () if plan.namespaces else plan.machines

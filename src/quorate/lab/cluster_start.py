@@ -19,19 +19,19 @@ from typing import Final
 
 from quorate.lab import backends
 from quorate.lab.backends import Backend, error_text
-from quorate.lab.plan import CLIENT_NETWORK, CLUSTER_NETWORKS, LabError, Machine, Plan
+from quorate.lab.plan import CLIENT_NETWORK, CLUSTER_NETWORKS, LabError, LabPlan, Machine
 from quorate.lab.qemu import CONSOLE_LOG
-from quorate.lab.virtual_machines import VirtualMachines
+from quorate.lab.virtual_machines import VirtualMachineBackend
 from quorate.node.config.paths import ROOT_VARIABLE
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 READY_TIMEOUT_S: Final = 30.0
 COMMAND_TIMEOUT_S: Final = 60.0
-RETRY_PAUSE_S: Final = 0.1
-UNTHROTTLED_NODES: Final = 10
+RETRY_INTERVAL_S: Final = 0.1
+MAX_UNTHROTTLED_JOINS: Final = 10
 """Beyond this many nodes, each one joins only when CPU time is free, because a join loads every node."""
-FREE_CORES: Final = 0.3
-RUN_LOG: Final = "node.log"
+MIN_IDLE_CORES: Final = 0.3
+NODE_LOG_FILE: Final = "node.log"
 
 ProgressCallback = Callable[[str], None]
 _ENABLE_NODE: Final = read_script(__file__, "enable-node")
@@ -50,9 +50,9 @@ def idle_cores(seconds: float) -> float:
 
 
 def wait_for_idle_cpu() -> None:
-    """Wait until `FREE_CORES` have been idle for a second, or for at most `READY_TIMEOUT_S`."""
+    """Wait until `MIN_IDLE_CORES` have been idle for a second, or for at most `READY_TIMEOUT_S`."""
     for _ in range(int(READY_TIMEOUT_S)):
-        if idle_cores(1.0) >= FREE_CORES:
+        if idle_cores(1.0) >= MIN_IDLE_CORES:
             return
 
 
@@ -60,7 +60,7 @@ def wait_for_idle_cpu() -> None:
 class ClusterBootstrap:
     """Bootstraps the cluster of one lab. `program` is the argv prefix of every command; tests replace it."""
 
-    plan: Plan
+    plan: LabPlan
     backend: Backend
     folder: Path
     say: ProgressCallback
@@ -76,14 +76,14 @@ class ClusterBootstrap:
         first, *others = self.plan.node_machines[:nodes]
         self.create(first)
         self.run(first)
-        if isinstance(self.backend, VirtualMachines):
+        if isinstance(self.backend, VirtualMachineBackend):
             self.backend.copy_client_context(first)
             # no heartbeats on the storage and control networks
             self.run_with_retries(first, "cluster", "set", "default_network_role=none")
         else:
             self.run_with_retries(first, "status")
         for running, machine in enumerate(others, 1):
-            if running >= UNTHROTTLED_NODES:
+            if running >= MAX_UNTHROTTLED_JOINS:
                 wait_for_idle_cpu()
             self.join(machine, self.token(first))
             self.run(machine)
@@ -99,7 +99,7 @@ class ClusterBootstrap:
             listed = json.loads(self.run_with_retries(self.plan.node_machines[0], "node", "list", "--json"))
             if all(node["state"] == "up" for node in listed["nodes"]):
                 return
-            time.sleep(RETRY_PAUSE_S)
+            time.sleep(RETRY_INTERVAL_S)
         self.say("not all nodes are up yet; see why: quorate lab exec 1 -- quorate status")
 
     def set_up_quorum_storage(self, machine: Machine) -> None:
@@ -139,7 +139,7 @@ class ClusterBootstrap:
                 return done.stdout
             if time.monotonic() >= deadline_s:
                 raise self._failure(machine, ("quorate", *argv), done)
-            time.sleep(RETRY_PAUSE_S)
+            time.sleep(RETRY_INTERVAL_S)
 
     def join(self, machine: Machine, create_token: str) -> None:
         """Join this machine to the cluster."""
@@ -164,7 +164,7 @@ class ClusterBootstrap:
 
     def log_path(self, machine: Machine) -> Path:
         """Return the path of the node's log file."""
-        return self.folder / machine.name / (CONSOLE_LOG if self.plan.hardware else RUN_LOG)
+        return self.folder / machine.name / (CONSOLE_LOG if self.plan.hardware else NODE_LOG_FILE)
 
     @property
     def _timeout_s(self) -> float:

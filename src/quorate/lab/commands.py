@@ -17,7 +17,7 @@ from typing import BinaryIO, Final
 from quorate.model.base import Value, encode
 from quorate.runtime.own_programs import python_module
 
-PROGRAM: Final = python_module("quorate")
+QUORATE_ARGV: Final = python_module("quorate")
 """The argv prefix of the commands that this module can run."""
 
 
@@ -31,7 +31,7 @@ class ExecutionTarget(Value, frozen=True, kw_only=True):
     first_process: int = 0
 
 
-class Request(Value, frozen=True, kw_only=True):
+class CommandRequest(Value, frozen=True, kw_only=True):
     """A request to the fork server to run a `quorate` command on a lab machine."""
 
     execution_target: ExecutionTarget
@@ -46,7 +46,7 @@ def run(
 
     Raise subprocess.TimeoutExpired if it takes longer than `timeout_s`.
     """
-    request = Request(execution_target=execution_target, words=tuple(argv), environment=dict(environment))
+    request = CommandRequest(execution_target=execution_target, words=tuple(argv), environment=dict(environment))
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, _file("output") as output, _file("errors") as errors:
         with there:

@@ -38,7 +38,7 @@ def read_logs(directory: Path, since_s: float = 0.0) -> list[LogEntry]:
 
 
 @dataclass(frozen=True, slots=True)
-class Phases:
+class FailoverPhases:
     """How long each phase of a failover or move took, in milliseconds. 0 means that the phase did not occur."""
 
     detect_ms: float
@@ -56,7 +56,7 @@ class Phases:
         )
 
 
-def measure_phases(entries: list[LogEntry], group: str, began_s: float) -> Phases | None:
+def measure_phases(entries: list[LogEntry], group: str, began_s: float) -> FailoverPhases | None:
     """Measure the phases of the group's first failover or move after `began_s`. Return None without one."""
     suspected = {"suspect", "suspect at a quicker pace"}
     detected = next((e.at_s for e in entries if e.event == "authority" and e.fields.get("branch") in suspected), None)
@@ -77,7 +77,7 @@ def measure_phases(entries: list[LogEntry], group: str, began_s: float) -> Phase
     lost = str(run.fields.get("cause")) == "node_lost"
     seen = detected if lost and detected is not None and detected <= first else first
     owner = run.fields.get("owner")
-    return Phases(
+    return FailoverPhases(
         detect_ms=(seen - began_s) * 1000,
         decide_ms=(first - seen) * 1000,
         stop_ms=(run.at_s - stop.at_s) * 1000 if stop is not None else 0.0,

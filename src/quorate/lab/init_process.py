@@ -25,17 +25,17 @@ from typing import Final, NoReturn
 
 from quorate.adapters.process import kernel
 from quorate.lab import machine_disk, systemd_machine
-from quorate.lab.ledger import Ledger, Process
-from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT
+from quorate.lab.ledger import CleanupLedger, ProcessIdentity
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT
 
 CLONE_NEWUTS: Final = 0x0400_0000
 CLONE_NEWIPC: Final = 0x0800_0000
 CLONE_NEWNET: Final = 0x4000_0000
 CLONE_NEWCGROUP: Final = 0x0200_0000
 ALL_NAMESPACES: Final = kernel.CLONE_NEWNS | kernel.CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET
-READY: Final = "ready"
+READY_MESSAGE: Final = "ready"
 
-NETWORKS_CONNECTED: Final = signal.SIGUSR1
+NETWORKS_CONNECTED_SIGNAL: Final = signal.SIGUSR1
 """The signal that lets a machine with systemd boot. A real machine also has its network cards at boot."""
 
 LOG_DIRECTORY: Final = "log"
@@ -43,7 +43,7 @@ LOG_DIRECTORY: Final = "log"
 a power loss, and is readable while the machine is off."""
 
 
-def main(machine: str, directory: Path, ledger: Ledger, options: Sequence[str]) -> None:
+def main(machine: str, directory: Path, ledger: CleanupLedger, options: Sequence[str]) -> None:
     """Create a machine's namespaces, fork its init process, and record the PID for the lab's cleanup."""
     kernel.unshare(ALL_NAMESPACES | CLONE_NEWCGROUP if options else ALL_NAMESPACES)
     parent_done, release_child = os.pipe()
@@ -54,7 +54,7 @@ def main(machine: str, directory: Path, ledger: Ledger, options: Sequence[str]) 
             os._exit(1)  # the parent exited before it recorded this process in the ledger
         os.close(parent_done)
         _run_init_process(machine, directory, options)
-    ledger.record_process(machine, Process.of(child))
+    ledger.record_process(machine, ProcessIdentity.from_pid(child))
     os.write(release_child, b"g")
 
 
@@ -68,7 +68,7 @@ def _run_init_process(machine: str, directory: Path, options: Sequence[str]) -> 
             signal.signal(number, signal.SIG_IGN)
         socket.sethostname(machine)
         _mount_all(directory)
-        print(READY, flush=True)
+        print(READY_MESSAGE, flush=True)
         _close_outputs()
         while True:
             signal.sigwait({signal.SIGCHLD})
@@ -80,15 +80,15 @@ def _run_init_process(machine: str, directory: Path, options: Sequence[str]) -> 
 
 
 def _boot_systemd(machine: str, directory: Path, options: Sequence[str]) -> NoReturn:
-    signal.pthread_sigmask(signal.SIG_BLOCK, {NETWORKS_CONNECTED})
+    signal.pthread_sigmask(signal.SIG_BLOCK, {NETWORKS_CONNECTED_SIGNAL})
     socket.sethostname(machine)
     _mount("--make-rprivate", "/")
     _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
     root = systemd_machine.create_root(machine, directory)
-    print(READY, flush=True)
+    print(READY_MESSAGE, flush=True)
     _close_outputs()
-    signal.sigwait({NETWORKS_CONNECTED})
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, {NETWORKS_CONNECTED})
+    signal.sigwait({NETWORKS_CONNECTED_SIGNAL})
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {NETWORKS_CONNECTED_SIGNAL})
     systemd_machine.start(root, tuple(options))
 
 
@@ -114,7 +114,7 @@ def _mount_all(directory: Path) -> None:
         place.mkdir(exist_ok=True)
         _mount("--bind", str(own), str(place))
     Path("/run/quorate").mkdir()
-    shared = Path(SHARED_POINT)
+    shared = Path(SHARED_MOUNT_POINT)
     shared.mkdir(parents=True)
     _mount("--bind", str(directory.parent / SHARED_DIRECTORY), str(shared))
 
@@ -132,4 +132,4 @@ def _reap() -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], Path(sys.argv[2]), Ledger(Path(sys.argv[3])), sys.argv[4:])
+    main(sys.argv[1], Path(sys.argv[2]), CleanupLedger(Path(sys.argv[3])), sys.argv[4:])

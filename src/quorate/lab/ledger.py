@@ -28,7 +28,7 @@ EXIT_TIMEOUT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class Process:
+class ProcessIdentity:
     """Identifies a process, even if its PID is reused later."""
 
     pid: int
@@ -36,17 +36,17 @@ class Process:
     boot_id: str
 
     @staticmethod
-    def of(pid: int) -> Process:
+    def from_pid(pid: int) -> ProcessIdentity:
         """Return the process that currently has this PID. Raise ProcessLookupError if there is none."""
-        state = _stat(pid)
+        state = _state_and_start_time(pid)
         if state is None:
             raise ProcessLookupError(pid)
-        return Process(pid, state[1], _boot_id())
+        return ProcessIdentity(pid, state[1], _boot_id())
 
     @property
     def alive(self) -> bool:
         """Return True if the process is still running. A zombie is not."""
-        state = _stat(self.pid)
+        state = _state_and_start_time(self.pid)
         return (
             state is not None and state[0] not in "ZX" and state[1] == self.start_ticks and self.boot_id == _boot_id()
         )
@@ -63,7 +63,7 @@ class Process:
                 os.close(handle)
 
 
-class Ledger:
+class CleanupLedger:
     """An append-only file that lists a lab's processes, cgroups and disks, so that they can be cleaned up."""
 
     def __init__(self, path: Path) -> None:
@@ -73,7 +73,7 @@ class Ledger:
         """Record a cgroup. Call this before it is created."""
         self._append({"cgroup": str(path)})
 
-    def record_process(self, machine: str, process: Process) -> None:
+    def record_process(self, machine: str, process: ProcessIdentity) -> None:
         """Record a machine's init process. Call this before the process does anything."""
         self._append(
             {"machine": machine, "pid": process.pid, "start_ticks": process.start_ticks, "boot_id": process.boot_id}
@@ -83,7 +83,7 @@ class Ledger:
         """Record a disk image. Call this before any loop device uses it."""
         self._append({"disk": str(image)})
 
-    def init_process(self, machine: str) -> Process | None:
+    def init_process(self, machine: str) -> ProcessIdentity | None:
         """Return a machine's init process if it is running, otherwise None."""
         for entry in reversed(self._entries()):
             if entry.get("machine") == machine:
@@ -133,11 +133,11 @@ def _detach(image: str) -> None:
         subprocess.run(("losetup", "--detach", device), capture_output=True, check=False)
 
 
-def _process(entry: dict[str, object]) -> Process:
-    return Process(int(str(entry["pid"])), int(str(entry["start_ticks"])), str(entry["boot_id"]))
+def _process(entry: dict[str, object]) -> ProcessIdentity:
+    return ProcessIdentity(int(str(entry["pid"])), int(str(entry["start_ticks"])), str(entry["boot_id"]))
 
 
-def _stat(pid: int) -> tuple[str, int] | None:
+def _state_and_start_time(pid: int) -> tuple[str, int] | None:
     try:
         fields = stat_fields(pid)
     except (FileNotFoundError, ProcessLookupError):

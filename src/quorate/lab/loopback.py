@@ -22,15 +22,15 @@ from quorate.adapters.process.proc import children_of
 from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER
 from quorate.lab.backends import Partition, SharedKernelBackend, base_environment, is_stopped, kill, send_signal, stop
 from quorate.lab.commands import ExecutionTarget
-from quorate.lab.plan import BLOCK_ENVIRONMENT, MACHINE_ENVIRONMENT, LabError, Machine
-from quorate.lab.privileges import can_isolate_programs, why_no_namespaces
+from quorate.lab.plan import LOOPBACK_PREFIX_ENV_VAR, MACHINE_ENV_VAR, LabError, Machine
+from quorate.lab.privileges import can_use_pid_namespaces, namespaces_unavailable_reason
 from quorate.node.config.settings import Settings
 from quorate.runtime.overriding import override
 
-WEAK_ISOLATION: Final = (
+WEAK_ISOLATION_WARNING: Final = (
     "Weak isolation: this machine forbids PID namespaces, so a program could outlive its node. Only a lab allows this."
 )
-OFF_TIMEOUT_S: Final = 10.0
+POWER_OFF_TIMEOUT_S: Final = 10.0
 """Timeout for killing all processes of a node. A process that is blocked in the kernel does not exit."""
 _ON: Final = "on"
 
@@ -38,13 +38,13 @@ _ON: Final = "on"
 def limitations() -> list[str]:
     """Return messages for the user on what a lab without namespaces cannot do, and why."""
     limits = (
-        f"This lab has no network namespaces, because {why_no_namespaces() or 'you have used --loopback'}. All nodes "
+        f"This lab has no network namespaces, because {namespaces_unavailable_reason() or 'you have used --loopback'}. All nodes "
         "use loopback addresses of this machine. IP address resources do not work, and connections cannot be cut."
     )
-    return [limits] if can_isolate_programs() else [limits, WEAK_ISOLATION]
+    return [limits] if can_use_pid_namespaces() else [limits, WEAK_ISOLATION_WARNING]
 
 
-def choose_block(directory: Path, nodes: int) -> str:
+def choose_loopback_prefix(directory: Path, nodes: int) -> str:
     """Choose an unused /24 of loopback addresses for a new lab, and return its first three octets.
 
     The search begins at a hash of the lab's directory, because a lab that is being created has no sockets yet.
@@ -52,7 +52,7 @@ def choose_block(directory: Path, nodes: int) -> str:
     first = zlib.crc32(bytes(directory))
     blocks = [f"127.77.{(first + step) % 256}" for step in range(256)]
     free = (block for block in blocks if all(_is_free(f"{block}.{node}") for node in range(1, nodes + 1)))
-    return os.environ.get(BLOCK_ENVIRONMENT) or next(free, blocks[0])  # if none is free, the node names the port
+    return os.environ.get(LOOPBACK_PREFIX_ENV_VAR) or next(free, blocks[0])  # if none is free, the node names the port
 
 
 def _is_free(address: str) -> bool:
@@ -64,7 +64,7 @@ def _is_free(address: str) -> bool:
     return True
 
 
-class Loopback(SharedKernelBackend):
+class LoopbackBackend(SharedKernelBackend):
     """Runs a lab's nodes in directories, without namespaces."""
 
     def __init__(self, directory: Path) -> None:
@@ -74,17 +74,17 @@ class Loopback(SharedKernelBackend):
         """Create the node's directory and its power-on marker file. Quorate is not started."""
         del bare
         (self._directory / machine.name / "root").mkdir(parents=True, exist_ok=True)
-        if not can_isolate_programs():
+        if not can_use_pid_namespaces():
             (self._directory / machine.name / WEAK_ISOLATION_MARKER).touch()
         self._power_marker(machine).touch()
 
     def power_off(self, machine: Machine) -> None:
         """Kill the node's processes repeatedly until none is left, because one may fork just before it dies.
 
-        Raise LabError if some do not exit within `OFF_TIMEOUT_S`.
+        Raise LabError if some do not exit within `POWER_OFF_TIMEOUT_S`.
         """
         self._power_marker(machine).unlink(missing_ok=True)
-        deadline_s = time.monotonic() + OFF_TIMEOUT_S
+        deadline_s = time.monotonic() + POWER_OFF_TIMEOUT_S
         while found := self.processes(machine):
             if time.monotonic() >= deadline_s:
                 raise LabError("machine_not_killed", machine=machine.name, processes=", ".join(map(str, found)))
@@ -123,7 +123,7 @@ class Loopback(SharedKernelBackend):
     def environment(self, machine: Machine) -> dict[str, str]:
         """Return the environment with the node's root directory, and a marker that identifies its processes."""
         directory = self._directory / machine.name
-        return {**base_environment(), "QUORATE_ROOT": str(directory / "root"), MACHINE_ENVIRONMENT: str(directory)}
+        return {**base_environment(), "QUORATE_ROOT": str(directory / "root"), MACHINE_ENV_VAR: str(directory)}
 
     @override
     def processes(self, machine: Machine) -> list[int]:
@@ -131,7 +131,7 @@ class Loopback(SharedKernelBackend):
 
         Their children are included if their environment cannot be read.
         """
-        mark = f"{MACHINE_ENVIRONMENT}={self._directory / machine.name}".encode()
+        mark = f"{MACHINE_ENV_VAR}={self._directory / machine.name}".encode()
         found, unreadable = list[int](), set[int]()
         for entry in os.listdir("/proc"):  # noqa: PTH208 - a Path per process is slow
             try:

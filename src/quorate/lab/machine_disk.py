@@ -17,7 +17,7 @@ from typing import Final
 from quorate.adapters import file_systems
 
 IMAGE_FILE: Final = "disk.img"
-SIZE_BYTES: Final = 8 << 30
+DISK_SIZE_BYTES: Final = 8 << 30
 """The size of a disk. The image is sparse."""
 MOUNT_POINT: Final = Path("/run/lab/disk")
 MOUNT_OPTIONS: Final = (
@@ -27,7 +27,7 @@ MOUNT_OPTIONS: Final = (
     "noauto_da_alloc",  # a rename does not flush the file's data, as on XFS
     "noinit_itable",  # a new image is already all zeros
 )
-RELEASE_TIMEOUT_S: Final = 10.0
+LOOP_RELEASE_TIMEOUT_S: Final = 10.0
 
 
 def mount(directory: Path) -> None:
@@ -39,8 +39,8 @@ def mount(directory: Path) -> None:
     if not file.exists():
         _create(file)
     # `mount` would reuse the previous device, whose file system is shut down.
-    deadline_s = time.monotonic() + RELEASE_TIMEOUT_S
-    while devices := _devices(file):
+    deadline_s = time.monotonic() + LOOP_RELEASE_TIMEOUT_S
+    while devices := _loop_devices(file):
         if time.monotonic() >= deadline_s:
             raise OSError(f"a program outside the machine still uses its disk {devices[0]}")
         time.sleep(0.01)
@@ -64,10 +64,10 @@ def power_loss(directory: Path, init_process: int) -> Iterator[None]:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
             held.callback(os.close, os.open(f"/proc/{init_process}/root", os.O_PATH | os.O_CLOEXEC))
         disks = []
-        for device in _devices(directory / IMAGE_FILE):
+        for device in _loop_devices(directory / IMAGE_FILE):
             # While the device is open, no other lab can get it.
             held.callback(os.close, os.open(device, os.O_RDONLY | os.O_CLOEXEC))
-            if device in _devices(directory / IMAGE_FILE):
+            if device in _loop_devices(directory / IMAGE_FILE):
                 disks.append(held.enter_context(open_root(device)))
         yield
         for disk in disks:
@@ -94,14 +94,14 @@ def _create(file: Path) -> None:
     """Create an empty disk atomically: an interrupted attempt leaves no file under the disk's name."""
     unfinished = file.with_suffix(".new")
     with unfinished.open("wb") as disk:
-        disk.truncate(SIZE_BYTES)
+        disk.truncate(DISK_SIZE_BYTES)
     # These options keep mkfs from writing more than a few blocks.
     little = ("-O", "sparse_super2,^resize_inode", "-E", "nodiscard,lazy_itable_init,lazy_journal_init,num_backup_sb=0")
     run("mkfs.ext4", "-q", "-m0", *little, str(unfinished))
     unfinished.rename(file)
 
 
-def _devices(file: Path) -> list[str]:
+def _loop_devices(file: Path) -> list[str]:
     found, wanted = [], f"{file.resolve()}\n"
     for device in Path("/sys/block").glob("loop*"):
         with contextlib.suppress(OSError):  # the device is not in use

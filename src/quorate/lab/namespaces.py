@@ -18,8 +18,16 @@ from typing import Final
 from quorate.lab import cgroup, init_process, machine_disk, systemd_machine
 from quorate.lab.backends import SharedKernelBackend, base_environment, is_stopped, send_signal
 from quorate.lab.commands import ExecutionTarget
-from quorate.lab.ledger import Ledger, Process
-from quorate.lab.plan import LEDGER_FILE, MACHINE_ENVIRONMENT, SHADOWED_PATHS, SWITCH, LabError, Machine, Plan
+from quorate.lab.ledger import CleanupLedger, ProcessIdentity
+from quorate.lab.plan import (
+    LEDGER_FILE,
+    MACHINE_ENV_VAR,
+    SHADOWED_PATHS,
+    SWITCH_MACHINE_NAME,
+    LabError,
+    LabPlan,
+    Machine,
+)
 from quorate.lab.switch import Switch
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
@@ -33,10 +41,10 @@ BOOT_TIMEOUT_S: Final = 120.0
 """Timeout for systemd's boot, in seconds. An idle host needs about 3 s."""
 
 
-class Namespaces(SharedKernelBackend):
+class NamespaceBackend(SharedKernelBackend):
     """The lab backend that runs each machine in its own Linux namespaces and cgroup. It needs root."""
 
-    def __init__(self, plan: Plan, directory: Path) -> None:
+    def __init__(self, plan: LabPlan, directory: Path) -> None:
         root = cgroup.find_root()
         if root is None:
             raise LabError("control_groups_missing")
@@ -46,8 +54,8 @@ class Namespaces(SharedKernelBackend):
         self._systemd = plan.systemd
         self._networks = plan.node_machines[0].networks
         self._group = root / f"quorate-lab-{plan.name}-{plan.word}"
-        self._ledger = Ledger(directory / LEDGER_FILE)
-        self._switch_machine = Machine(SWITCH, 0, ())
+        self._ledger = CleanupLedger(directory / LEDGER_FILE)
+        self._switch_machine = Machine(SWITCH_MACHINE_NAME, 0, ())
         self._switch = switch = Switch(self._network_of(self._switch_machine))
         self.partition, self.heal, self.partitions = switch.cut, switch.heal, switch.partitions
 
@@ -61,10 +69,10 @@ class Namespaces(SharedKernelBackend):
             "quorate.lab.init_process", machine.name, str(directory), str(self._directory / LEDGER_FILE)
         )
         if systemd:
-            argv += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))
-        system = {name: value for name, value in os.environ.items() if name == systemd_machine.SYSTEM_ENVIRONMENT}
+            argv += ("--systemd", *([f"systemd.mask={systemd_machine.QUORATE_UNIT}"] if bare else []))
+        system = {name: value for name, value in os.environ.items() if name == systemd_machine.ROOTFS_ENV_VAR}
         starting = subprocess.Popen(
-            in_cgroup(self._cgroup_of(machine), argv),
+            wrap_in_cgroup(self._cgroup_of(machine), argv),
             env=self.environment(machine) | system,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -72,17 +80,17 @@ class Namespaces(SharedKernelBackend):
             start_new_session=True,
         )
         output, errors = starting.communicate()  # both pipes close when the machine is ready or has failed
-        if output.decode().strip() != init_process.READY:
+        if output.decode().strip() != init_process.READY_MESSAGE:
             why = " ".join(errors.decode().split()) or "its init process exited"
             raise LabError("machine_not_started", machine=machine.name, problem=why)
-        if machine.name == SWITCH:
+        if machine.name == SWITCH_MACHINE_NAME:
             self._switch.build(self._networks)
         else:
             # If the machine exited by itself, the kernel may not have deleted its previous network yet.
             self._switch.remove(machine)
             self._switch.connect(machine, self._init_process(machine).pid, self._network_of(machine))
         if systemd:
-            os.kill(self._init_process(machine).pid, init_process.NETWORKS_CONNECTED)
+            os.kill(self._init_process(machine).pid, init_process.NETWORKS_CONNECTED_SIGNAL)
             if problem := systemd_machine.wait_for_boot(self.command(machine, ()), BOOT_TIMEOUT_S):
                 raise LabError("machine_not_started", machine=machine.name, problem=problem)
 
@@ -111,7 +119,9 @@ class Namespaces(SharedKernelBackend):
     def command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return a command that joins the machine's cgroup, enters all its namespaces and runs `argv`."""
         target = str(self.execution_target(machine).first_process)
-        return in_cgroup(self._command_cgroup(machine), ("nsenter", "--target", target, *_ALL_NAMESPACES, "--", *argv))
+        return wrap_in_cgroup(
+            self._command_cgroup(machine), ("nsenter", "--target", target, *_ALL_NAMESPACES, "--", *argv)
+        )
 
     def service_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return a command that starts `argv` on the machine, in a new delegated cgroup."""
@@ -119,7 +129,7 @@ class Namespaces(SharedKernelBackend):
             return self.command(machine, ("setsid", "--fork", *argv))
         group = Path(tempfile.mkdtemp(prefix="service-", dir=self._cgroup_of(machine)))
         os.setxattr(group, "trusted.delegate", b"1")
-        return self.command(machine, ("setsid", "--fork", *in_cgroup(group, argv)))
+        return self.command(machine, ("setsid", "--fork", *wrap_in_cgroup(group, argv)))
 
     def execution_target(self, machine: Machine) -> ExecutionTarget:
         """Return the machine's cgroup and init process. Raise LabError if the machine is frozen."""
@@ -131,7 +141,7 @@ class Namespaces(SharedKernelBackend):
 
     def network_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return a command that joins the machine's cgroup, enters only its network namespace and runs `argv`."""
-        return in_cgroup(
+        return wrap_in_cgroup(
             self._command_cgroup(machine),
             ("nsenter", "--target", str(self._init_process(machine).pid), "--net", "--", *argv),
         )
@@ -140,10 +150,10 @@ class Namespaces(SharedKernelBackend):
         """Return an environment that contains no paths outside the machine."""
         inherited = {name: value for name, value in base_environment().items() if name != "QUORATE_ROOT"}
         if self._has_systemd(machine):  # the machine has its own programs and its own root user
-            inherited = {"PATH": systemd_machine.PATH, "HOME": "/root", "TERM": os.environ.get("TERM", "dumb")}
+            inherited = {"PATH": systemd_machine.DEFAULT_PATH, "HOME": "/root", "TERM": os.environ.get("TERM", "dumb")}
         # The administrator's client contexts are kept in the lab's directory, and are deleted with the lab.
         home = str(self._directory / "administrator")
-        return {**inherited, MACHINE_ENVIRONMENT: machine.name, "XDG_CONFIG_HOME": home}
+        return {**inherited, MACHINE_ENV_VAR: machine.name, "XDG_CONFIG_HOME": home}
 
     @override
     def processes(self, machine: Machine) -> list[int]:
@@ -181,7 +191,7 @@ class Namespaces(SharedKernelBackend):
     def _has_systemd(self, machine: Machine) -> bool:
         return self._systemd and machine.number > 0
 
-    def _init_process(self, machine: Machine) -> Process:
+    def _init_process(self, machine: Machine) -> ProcessIdentity:
         process = self._ledger.init_process(machine.name)
         if process is None:
             raise LabError("machine_off", machine=machine.name)
@@ -196,13 +206,13 @@ class Namespaces(SharedKernelBackend):
         def inside(argv: Sequence[str]) -> list[str]:
             target = str(self._init_process(machine).pid)
             # Join the switch's cgroup: the machine may be frozen, and a command in its cgroup would freeze too.
-            return in_cgroup(
+            return wrap_in_cgroup(
                 self._cgroup_of(self._switch_machine), ("nsenter", "--target", target, "--net", "--", *argv)
             )
 
         return inside
 
 
-def in_cgroup(group: Path, argv: Sequence[str]) -> list[str]:
+def wrap_in_cgroup(group: Path, argv: Sequence[str]) -> list[str]:
     """Return a command that joins a cgroup and then runs `argv`."""
     return list(shell_command(_JOIN, str(group), *argv))

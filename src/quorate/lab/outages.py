@@ -5,9 +5,9 @@ ends when the first one after it was *answered*. So an outage is never underesti
 tick plus one response time, which are below the threshold. `unprobed_ms` is the longest time within an outage in which
 the prober sent nothing. If it is large, the host was busy, and the service may not have been interrupted.
 
-To detect split brain, a node's responses that are at most `ACTIVE_GAP_MS` apart form a period. The node was certainly
+To detect split brain, a node's responses that are at most `MAX_ACTIVE_GAP_MS` apart form a period. The node was certainly
 active from the period's first response to its last request. If another node served a request within that time, both
-were active. Moving a group away and back takes longer than `ACTIVE_GAP_MS`.
+were active. Moving a group away and back takes longer than `MAX_ACTIVE_GAP_MS`.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-THRESHOLD_MS: Final = 50.0
+OUTAGE_THRESHOLD_MS: Final = 50.0
 """Gaps up to this length are not outages, because the prober shares two cores with the cluster and may be late."""
 
-ACTIVE_GAP_MS: Final = 60.0
+MAX_ACTIVE_GAP_MS: Final = 60.0
 """The longest gap between two responses of a node that stayed active. Two moves in a row take longer."""
 
 
@@ -65,11 +65,11 @@ class Outage:
     @property
     def is_certain(self) -> bool:
         """True if a request failed or was slow. Otherwise the gap only means that the prober stalled."""
-        return self.failed > 0 or self.length_ms - self.unprobed_ms > THRESHOLD_MS
+        return self.failed > 0 or self.length_ms - self.unprobed_ms > OUTAGE_THRESHOLD_MS
 
 
 @dataclass(frozen=True, slots=True)
-class SplitBrain:
+class SplitBrainEvidence:
     """Evidence of split brain: one node responded while another was certainly active."""
 
     at_ms: float
@@ -83,7 +83,7 @@ def read_probes(path: Path) -> list[Probe]:
     return sorted((Probe(**json.loads(line)) for line in whole.splitlines()), key=lambda probe: probe.sent_ms)
 
 
-def find_outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list[Outage]:
+def find_outages(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD_MS) -> list[Outage]:
     """Return every gap between successful probes that is longer than the threshold.
 
     The time before the first successful probe is ignored.
@@ -133,7 +133,7 @@ def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None) -> Ou
     )
 
 
-def longest_ms(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> float:
+def longest_outage_ms(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD_MS) -> float:
     """Return the length of the longest outage in milliseconds, or 0 if there was none.
 
     The threshold must exceed the probe interval, or all gaps merge into one outage.
@@ -141,19 +141,19 @@ def longest_ms(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> f
     return max((outage.length_ms for outage in find_outages(probes, threshold_ms)), default=0.0)
 
 
-def between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> list[Probe]:
+def probes_between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> list[Probe]:
     """Return the probes that were sent between these times, inclusive."""
     return [probe for probe in probes if begin_ms <= probe.sent_ms <= end_ms]
 
 
-def find_split_brain(probes: Iterable[Probe]) -> list[SplitBrain]:
+def find_split_brain(probes: Iterable[Probe]) -> list[SplitBrainEvidence]:
     """Return every response that proves that two nodes were active at the same time."""
     by_node: dict[str, list[Probe]] = {}
     for probe in sorted(probes, key=lambda probe: probe.sent_ms):
         if probe.ok and probe.node:
             by_node.setdefault(probe.node, []).append(probe)
     proofs = [
-        SplitBrain(probe.completed_ms, node, other)
+        SplitBrainEvidence(probe.completed_ms, node, other)
         for other, responses in by_node.items()
         for begin_ms, end_ms in _active_periods(responses)
         for node, others in by_node.items()
@@ -169,7 +169,7 @@ def _active_periods(responses: Sequence[Probe]) -> list[tuple[float, float]]:
     begin_ms = responses[0].completed_ms
     for earlier, later in pairwise(responses):
         begin_ms = min(begin_ms, earlier.completed_ms)
-        if later.sent_ms - earlier.sent_ms > ACTIVE_GAP_MS:
+        if later.sent_ms - earlier.sent_ms > MAX_ACTIVE_GAP_MS:
             periods.append((begin_ms, earlier.sent_ms))
             begin_ms = later.completed_ms
     periods.append((min(begin_ms, responses[-1].completed_ms), responses[-1].sent_ms))

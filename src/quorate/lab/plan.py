@@ -20,24 +20,24 @@ from quorate.runtime.overriding import override
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
 
-DIRECTORY_ENVIRONMENT: Final = "QUORATE_LAB"
-LOOPBACK_BLOCK: Final = "127.77.0"
-BLOCK_ENVIRONMENT: Final = "QUORATE_LAB_BLOCK"
+LAB_DIRECTORY_ENV_VAR: Final = "QUORATE_LAB"
+DEFAULT_LOOPBACK_PREFIX: Final = "127.77.0"
+LOOPBACK_PREFIX_ENV_VAR: Final = "QUORATE_LAB_BLOCK"
 """The environment variable that selects another loopback address block, so that two loopback labs can run
 concurrently."""
-MACHINE_ENVIRONMENT: Final = "QUORATE_LAB_MACHINE"
+MACHINE_ENV_VAR: Final = "QUORATE_LAB_MACHINE"
 """An environment variable that a lab sets for all its processes. A loopback lab uses it to find them."""
 
 MAX_NODES: Final = 64
-PROFILES: Final = ("default", "fast", "wide")
+TIMING_PROFILES: Final = ("default", "fast", "wide")
 PLAN_FILE: Final = "lab.json"
 LEDGER_FILE: Final = "ledger"
 IMAGE_DIRECTORY: Final = "image"
 SHARED_DIRECTORY: Final = "shared"
-SHARED_POINT: Final = "/run/lab/shared"
+SHARED_MOUNT_POINT: Final = "/run/lab/shared"
 """The mount point of the lab's shared directory on every machine."""
-SWITCH: Final = "switch"
-CLIENT: Final = "client"
+SWITCH_MACHINE_NAME: Final = "switch"
+CLIENT_MACHINE_NAME: Final = "client"
 SHADOWED_PATHS: Final = ("/etc", "/run", "/var/lib", "/var/log", "/proc", "/sys", "/dev")
 """Every machine has its own version of these directories, so the lab's directory cannot be inside them."""
 
@@ -117,7 +117,7 @@ class Machine:
     networks: tuple[Network, ...]
     number: int = 0
     """The node number, or 0 if the machine is not a node."""
-    block: str = LOOPBACK_BLOCK
+    block: str = DEFAULT_LOOPBACK_PREFIX
     """The address prefix that a loopback lab uses."""
 
     def port(self, network: Network) -> str:
@@ -130,11 +130,11 @@ class Machine:
         return f"{self.block}.{self.number}"
 
 
-QUORUMS: Final = ("directory", "share")
+QUORUM_MODES: Final = ("directory", "share")
 
 
 @dataclass(frozen=True, slots=True)
-class Hardware:
+class VirtualMachineSettings:
     """The settings of a lab's virtual machines."""
 
     disks_mib: Sequence[int] = ()
@@ -153,7 +153,7 @@ class Hardware:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class LabPlan:
     """The configuration of a lab. `word` is a random suffix that keeps the cgroup names of labs distinct."""
 
     name: str
@@ -165,12 +165,12 @@ class Plan:
     """What the cluster uses the lab's shared directory for.
 
     `directory`: as the quorum storage. `share`: for the record of a light witness. Empty: not at all."""
-    block: str = LOOPBACK_BLOCK
+    block: str = DEFAULT_LOOPBACK_PREFIX
     systemd: bool = False
     """True if every node's init process is a real systemd."""
     console: bool = True
     """True if every node has its web console, which takes as much CPU time to start as the node."""
-    hardware: Hardware | None = None
+    hardware: VirtualMachineSettings | None = None
     """Set if the nodes are virtual machines."""
 
     def __post_init__(self) -> None:
@@ -184,14 +184,16 @@ class Plan:
             raise LabError("lab_without_shared_folder")
         if self.systemd and not self.namespaces:
             raise LabError("lab_without_namespaces", missing="machines with systemd")
-        if self.quorum not in {"", *QUORUMS}:
-            raise LabError("input_unknown", kind="quorum storage", name=repr(self.quorum), known=", ".join(QUORUMS))
-        if self.profile not in PROFILES:
-            raise LabError("input_unknown", kind="profile", name=repr(self.profile), known=", ".join(PROFILES))
+        if self.quorum not in {"", *QUORUM_MODES}:
+            raise LabError(
+                "input_unknown", kind="quorum storage", name=repr(self.quorum), known=", ".join(QUORUM_MODES)
+            )
+        if self.profile not in TIMING_PROFILES:
+            raise LabError("input_unknown", kind="profile", name=repr(self.profile), known=", ".join(TIMING_PROFILES))
 
     def quorum_path(self, directory: Path) -> str:
         """Return the path of the lab's shared directory, as its nodes see it."""
-        return SHARED_POINT if self.namespaces else str(directory / SHARED_DIRECTORY)
+        return SHARED_MOUNT_POINT if self.namespaces else str(directory / SHARED_DIRECTORY)
 
     @property
     def slow(self) -> int:
@@ -211,15 +213,15 @@ class Plan:
         if not self.namespaces:
             return self.node_machines
         networks = (CLIENT_NETWORK, CONTROL_NETWORK) if self.hardware else (CLIENT_NETWORK,)
-        return (Machine(SWITCH, 0, ()), Machine(CLIENT, 254, networks), *self.node_machines)
+        return (Machine(SWITCH_MACHINE_NAME, 0, ()), Machine(CLIENT_MACHINE_NAME, 254, networks), *self.node_machines)
 
     def machine(self, name_or_number: str) -> Machine:
         """Return the machine for a name or number such as `2`, `node2` or `client`."""
         wanted = f"node{name_or_number}" if name_or_number.isdigit() else name_or_number
         for machine in self.machines:
-            if machine.name == wanted and machine.name != SWITCH:
+            if machine.name == wanted and machine.name != SWITCH_MACHINE_NAME:
                 return machine
-        names = ", ".join(machine.name for machine in self.machines if machine.name != SWITCH)
+        names = ", ".join(machine.name for machine in self.machines if machine.name != SWITCH_MACHINE_NAME)
         raise LabError("input_unknown", kind="machine", name=repr(name_or_number), known=names)
 
     def write(self, folder: Path) -> None:
@@ -227,12 +229,12 @@ class Plan:
         (folder / PLAN_FILE).write_text(json.dumps(asdict(self), indent=1) + "\n")
 
     @staticmethod
-    def read(folder: Path) -> Plan:
+    def read(folder: Path) -> LabPlan:
         """Read a lab's configuration from its directory. Raise LabError if there is no lab."""
         try:
             plan = dict(json.loads((folder / PLAN_FILE).read_text()))
             hardware = plan.pop("hardware", None)
-            return Plan(**plan, hardware=Hardware(**hardware) if hardware else None)
+            return LabPlan(**plan, hardware=VirtualMachineSettings(**hardware) if hardware else None)
         except FileNotFoundError:
             raise LabError("lab_missing", folder=folder) from None
         except (TypeError, ValueError) as problem:
@@ -241,7 +243,7 @@ class Plan:
 
 def default_directory(name: str) -> Path:
     """Return the directory for the lab with this name: QUORATE_LAB if set, otherwise one under /var/tmp."""
-    named = os.environ.get(DIRECTORY_ENVIRONMENT)
+    named = os.environ.get(LAB_DIRECTORY_ENV_VAR)
     if named:
         return Path(named).absolute()
     # Each user has a separate base directory, because /var/tmp is world-writable.

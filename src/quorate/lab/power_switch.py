@@ -14,17 +14,17 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
 from quorate.runtime.overriding import override
 
-AGENT: Final = "fence_lab"
-SOCKET: Final = "power-switch"
+FENCE_AGENT_NAME: Final = "fence_lab"
+SOCKET_NAME: Final = "power-switch"
 
-AGENT_PROGRAM: Final = f"""#!/usr/bin/python3
+FENCE_AGENT_SOURCE: Final = f"""#!/usr/bin/python3
 import socket, sys
 given = dict(line.rstrip("\\n").split("=", 1) for line in sys.stdin if "=" in line)
 with socket.socket(socket.AF_UNIX) as switch:
-    switch.connect("{SHARED_POINT}/{SOCKET}")
+    switch.connect("{SHARED_MOUNT_POINT}/{SOCKET_NAME}")
     switch.sendall(f"{{given['action']}} {{given.get('plug', '-')}}\\n".encode())
     answer = switch.makefile().read()
 print(answer)
@@ -34,7 +34,7 @@ sys.exit({{"on": 0, "off": 0 if given["action"] == "off" else 2}}.get(answer, 1)
 
 
 @contextlib.contextmanager
-def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]:
+def run_power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]:
     """Run the lab's fence device during the `with` block. It calls `power_off` to fence a machine."""
 
     class Connection(socketserver.StreamRequestHandler):
@@ -46,7 +46,7 @@ def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]
             except LabError as problem:
                 self.wfile.write(str(problem).encode())
 
-    path = lab.directory / SHARED_DIRECTORY / SOCKET
+    path = lab.directory / SHARED_DIRECTORY / SOCKET_NAME
     with socketserver.ThreadingUnixStreamServer(str(path), Connection) as server:
         thread = threading.Thread(target=server.serve_forever, args=(0.1,), daemon=True)
         thread.start()

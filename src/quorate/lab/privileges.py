@@ -21,11 +21,11 @@ _TIMEOUT_S: Final = 60.0
 
 def can_use_namespaces() -> bool:
     """Return True if each node of a lab can have its own network, mounts, disk and cgroup."""
-    return not why_no_namespaces()
+    return not namespaces_unavailable_reason()
 
 
 @functools.cache
-def why_no_namespaces() -> str:
+def namespaces_unavailable_reason() -> str:
     """Return the reason why a lab cannot use namespaces on this host, or "" if it can."""
     if os.geteuid() != 0:
         return "you are not root"
@@ -44,7 +44,7 @@ def why_no_namespaces() -> str:
 
 
 @functools.cache
-def can_isolate_programs() -> bool:
+def can_use_pid_namespaces() -> bool:
     """Return True if the current user can create the PID namespaces that sandbox resources."""
     user = ["--map-current-user"] if os.geteuid() else []
     return _can_unshare(*user, *(["--mount-proc"] if mounts_are_shared() else []))

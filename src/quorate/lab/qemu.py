@@ -19,14 +19,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from quorate.lab.backends import error_text
-from quorate.lab.plan import IMAGE_DIRECTORY, Hardware, LabError, Machine
-from quorate.lab.systemd_machine import SOURCE
+from quorate.lab.plan import IMAGE_DIRECTORY, LabError, Machine, VirtualMachineSettings
+from quorate.lab.systemd_machine import SOURCE_ROOT
 
-PROGRAM: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
+QEMU_ARGV: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
 DEFAULT_SLOWDOWN: Final = 6
 """The default factor by which guest clocks are slowed. Three emulated nodes with the `wide` profile then keep their
 leases on two cores."""
-PROBE_TIMEOUT_S: Final = 20.0
+KVM_PROBE_TIMEOUT_S: Final = 20.0
 MONITOR_TIMEOUT_S: Final = 60.0
 CONSOLE_LOG: Final = "console.log"
 
@@ -41,9 +41,9 @@ The TSC cannot be slowed, so `notsc` makes the kernel read an emulated clock."""
 _SKIPPED: Final = "skipped-time"
 
 
-def prepare(directory: Path, wanted: Hardware) -> Hardware:
+def prepare_image(directory: Path, wanted: VirtualMachineSettings) -> VirtualMachineSettings:
     """Build the VM image in a lab's directory. Return the VM settings, completed with KVM or emulation."""
-    script, image = SOURCE / "scripts/lab-image", directory / IMAGE_DIRECTORY
+    script, image = SOURCE_ROOT / "scripts/lab-image", directory / IMAGE_DIRECTORY
     if not script.exists():
         raise LabError("lab_image_failed", problem="this installation of Quorate has no scripts/lab-image")
     done = subprocess.run((script, image), capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
@@ -56,23 +56,25 @@ def prepare(directory: Path, wanted: Hardware) -> Hardware:
     return replace(made, slow=wanted.slow or DEFAULT_SLOWDOWN, is_emulated=True)
 
 
-def command(directory: Path, machine: Machine, hardware: Hardware, options: Sequence[str], now_s: float) -> list[str]:
+def command(
+    directory: Path, machine: Machine, hardware: VirtualMachineSettings, options: Sequence[str], now_s: float
+) -> list[str]:
     """Return the command that starts a machine of the lab in `directory`. `options` are kernel parameters."""
     image, machine_directory = directory / IMAGE_DIRECTORY, directory / machine.name
     cards = ",".join(f"{network.interface}:{network.address(machine.host)}/24" for network in machine.networks)
     kernel = [_KERNEL_OPTIONS, f"machine={machine.name}", f"cards={cards}", *options]
-    argv = [*PROGRAM, *_KVM]
+    argv = [*QEMU_ARGV, *_KVM]
     if hardware.is_emulated:
         kernel.append(_FOR_EMULATION)
         argv = [
             "env",
             *map("=".join, slow_clock_environment(directory, hardware).items()),
             _shared_time(directory),
-            *PROGRAM,
+            *QEMU_ARGV,
         ]
     # The clocks of the running machines lag behind. A booting machine gets the same date.
     date = datetime.fromtimestamp(
-        hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_s(directory), UTC
+        hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_idle_time_s(directory), UTC
     )
     argv += ["-rtc", f"base={date:%Y-%m-%dT%H:%M:%S},clock=rt", *_boot(image, " ".join(kernel))]
     argv += [
@@ -112,7 +114,7 @@ def command(directory: Path, machine: Machine, hardware: Hardware, options: Sequ
     return argv
 
 
-def slow_clock_environment(directory: Path, hardware: Hardware) -> dict[str, str]:
+def slow_clock_environment(directory: Path, hardware: VirtualMachineSettings) -> dict[str, str]:
     """Return the environment variables that slow a program's clock like that of the emulated machines."""
     return {"LD_PRELOAD": str(directory / IMAGE_DIRECTORY / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
 
@@ -122,7 +124,7 @@ def skip_idle_command(directory: Path) -> tuple[str, ...]:
     return ("env", _shared_time(directory), str(directory / IMAGE_DIRECTORY / "skip-idle-time"))
 
 
-def skipped_s(directory: Path) -> float:
+def skipped_idle_time_s(directory: Path) -> float:
     """Return the total seconds by which the guest clocks have been fast-forwarded while the host was idle."""
     file = directory / _SKIPPED
     return int.from_bytes(file.read_bytes(), sys.byteorder) / 1e9 if file.exists() else 0.0
@@ -133,7 +135,7 @@ def disk_file(machine_directory: Path, disk: str) -> Path:
     return machine_directory / f"{disk}.img"
 
 
-def set_failing(machine_directory: Path, disk: str, *, failing: bool, running: bool) -> None:
+def set_disk_failing(machine_directory: Path, disk: str, *, failing: bool, running: bool) -> None:
     """Make every read and write of a data disk fail, even across reboots, or make the disk work again."""
     mark = _failure_mark(machine_directory, disk)
     mark.touch() if failing else mark.unlink(missing_ok=True)
@@ -186,11 +188,11 @@ def _kvm_works(image: Path) -> bool:
     kept = Path("/run/quorate-lab-kvm")
     if not kept.exists():
         output = b""
-        argv = (*PROGRAM, *_KVM, "-no-reboot", "-serial", "stdio", *_boot(image, "console=ttyS0 quiet panic=-1"))
+        argv = (*QEMU_ARGV, *_KVM, "-no-reboot", "-serial", "stdio", *_boot(image, "console=ttyS0 quiet panic=-1"))
         if os.access("/dev/kvm", os.W_OK):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 output = subprocess.run(
-                    argv, input=b"", capture_output=True, timeout=PROBE_TIMEOUT_S, check=False
+                    argv, input=b"", capture_output=True, timeout=KVM_PROBE_TIMEOUT_S, check=False
                 ).stdout
         kept.write_text("yes" if b"the kernel has reached init" in output else "no")
     return kept.read_text() == "yes"

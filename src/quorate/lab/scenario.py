@@ -21,23 +21,23 @@ from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab import backends, commands, failover_phases, outages
 from quorate.lab.backends import error_text
 from quorate.lab.cluster import Lab
-from quorate.lab.cluster_start import RUN_LOG
-from quorate.lab.plan import MACHINE_ENVIRONMENT, LabError, Machine
+from quorate.lab.cluster_start import NODE_LOG_FILE
+from quorate.lab.plan import MACHINE_ENV_VAR, LabError, Machine
 from quorate.model.base import decode, encode
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.schema.objects import NodeList
 
-ADDRESS = "10.77.9.100"
-PORT = 8080
-TARGET = f"{ADDRESS}:{PORT}"
-GROUP = "web"
-CHECK_INTERVAL_S = 0.05
+VIRTUAL_IP = "10.77.9.100"
+WEB_SERVER_PORT = 8080
+PROBE_TARGET = f"{VIRTUAL_IP}:{WEB_SERVER_PORT}"
+GROUP_NAME = "web"
+POLL_INTERVAL_S = 0.05
 COMMAND_TIMEOUT_S = 60.0
-PROGRAM = commands.PROGRAM
+CLI_ARGV = commands.QUORATE_ARGV
 PYTHON = "/usr/bin/python3" if Path("/usr/bin/python3").exists() else sys.executable
-_SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACHINE_ENVIRONMENT)
-WEB_SERVER = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
+_SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACHINE_ENV_VAR)
+WEB_SERVER_ARGV = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
 """The web server's argv, without its address and port."""
 SERVER_SCRIPT = b"web_server.py"
 MAX_CMDLINE_BYTES = 1 << 16
@@ -45,13 +45,13 @@ MAX_CMDLINE_BYTES = 1 << 16
 
 
 @dataclass(frozen=True, slots=True)
-class StepResult:
+class OutageMeasurement:
     """The downtime that one injected failure or operation caused, and the duration of its phases."""
 
     outage_ms: float
     node_before: str
     node_after: str
-    phases: failover_phases.Phases | None
+    phases: failover_phases.FailoverPhases | None
 
 
 class Scenario:
@@ -67,11 +67,11 @@ class Scenario:
     def cli(self, machine: str | int, *argv: str) -> str:
         """Run a `quorate` command on a machine and return its output. Raise LabError if the command fails."""
         done = backends.run(
-            self.lab.backend, self.lab.machine(machine), (*PROGRAM, *argv), timeout_s=COMMAND_TIMEOUT_S, capture=True
+            self.lab.backend, self.lab.machine(machine), (*CLI_ARGV, *argv), timeout_s=COMMAND_TIMEOUT_S, capture=True
         )
         if done.returncode:
             name = self.lab.machine(machine).name
-            command, log = " ".join(("quorate", *argv)), self.lab.directory / name / RUN_LOG
+            command, log = " ".join(("quorate", *argv)), self.lab.directory / name / NODE_LOG_FILE
             raise LabError("lab_command_failed", command=command, machine=name, problem=error_text(done), log=log)
         return done.stdout
 
@@ -105,13 +105,13 @@ class Scenario:
             if now_s > deadline_s:
                 raise LabError("lab_too_slow", limit_s=f"{timeout_s:.0f}", event=what)
             # Each poll starts a process, so pause in between to avoid slowing down the cluster.
-            time.sleep(CHECK_INTERVAL_S if eager else max(CHECK_INTERVAL_S, 2 * (now_s - began_s)))
+            time.sleep(POLL_INTERVAL_S if eager else max(POLL_INTERVAL_S, 2 * (now_s - began_s)))
 
     # ---------------------------------------------------------------- start
 
     def bring_up(self) -> None:
         """Form the cluster, join the other nodes, and wait until every node votes."""
-        self.lab.bootstrap(self.say, PROGRAM).bring_up()
+        self.lab.bootstrap(self.say, CLI_ARGV).bring_up()
         count = self.voters
         self.wait_until(f"{count} voters are up", lambda: self.has_voters_up(count), 60.0)
 
@@ -152,29 +152,29 @@ class Scenario:
         # preferred owner. The tests measure takeovers, not waits (decision 0083).
         self.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
         back = ("--failback", "immediate") if failback else ()
-        self.cli(1, "group", "create", GROUP, "--preferred", preferred, *back)
+        self.cli(1, "group", "create", GROUP_NAME, "--preferred", preferred, *back)
         target = self._add_server_with_address() if self.lab.plan.namespaces else self._add_server_on_loopback()
-        self.cli(1, "group", "start", GROUP, "--wait")
+        self.cli(1, "group", "start", GROUP_NAME, "--wait")
         return target
 
     def _add_server_with_address(self) -> str:
         self.cli(
-            *(1, "resource", "create", "address", "--group", GROUP, "--type", "IP Address"),
-            *("--set", f"address={ADDRESS}", "--set", "prefix_length=24", "--restart-delay-ms", "0"),
+            *(1, "resource", "create", "address", "--group", GROUP_NAME, "--type", "IP Address"),
+            *("--set", f"address={VIRTUAL_IP}", "--set", "prefix_length=24", "--restart-delay-ms", "0"),
         )
-        self._add_server((*WEB_SERVER, ADDRESS, str(PORT)), "--depends-on", "[address]")
-        return TARGET
+        self._add_server((*WEB_SERVER_ARGV, VIRTUAL_IP, str(WEB_SERVER_PORT)), "--depends-on", "[address]")
+        return PROBE_TARGET
 
     def _add_server_on_loopback(self) -> str:
         with socket.create_server((f"{self.lab.plan.block}.100", 0)) as unused:
             address, port = unused.getsockname()
-        self._add_server(shell_command(_SERVE_AS_NODE, str(self.lab.directory), *WEB_SERVER, address, str(port)))
+        self._add_server(shell_command(_SERVE_AS_NODE, str(self.lab.directory), *WEB_SERVER_ARGV, address, str(port)))
         return f"{address}:{port}"
 
     def _add_server(self, command: tuple[str, ...], *options: str) -> None:
         self.cli(
-            *(1, "resource", "create", "server", "--group", GROUP, "--type", "Generic Application"),
-            *("--set", f"command_line={shlex.join(command)}", "--set", f"user={_own_user()}"),
+            *(1, "resource", "create", "server", "--group", GROUP_NAME, "--type", "Generic Application"),
+            *("--set", f"command_line={shlex.join(command)}", "--set", f"user={_current_user()}"),
             *("--restart-delay-ms", "0", *options),
         )
 
@@ -182,7 +182,7 @@ class Scenario:
 
     def owner(self) -> Machine:
         """Return the machine that owns the group, according to the cluster."""
-        return self.lab.machine(str(self.cli_json("group", "show", GROUP)["owner"]))
+        return self.lab.machine(str(self.cli_json("group", "show", GROUP_NAME)["owner"]))
 
     def wait_online(self, since_s: float, timeout_s: float = 20.0) -> None:
         """Wait until a node reports that the group came online after `since_s`."""
@@ -197,22 +197,24 @@ class Scenario:
         probes = outages.read_probes(self.record_path)
         return probes[-1].node if probes and probes[-1].ok else ""
 
-    def measure_outage(self, began_s: float, settle_s: float = 0.4) -> StepResult:
+    def measure_outage(self, began_s: float, settle_s: float = 0.4) -> OutageMeasurement:
         """Return the service's downtime since `began_s`, not counting stalls of the prober itself.
 
         Waits `settle_s` first, so that the record is complete.
         """
         time.sleep(settle_s)
-        probes = outages.between(outages.read_probes(self.record_path), began_s * 1000 - 100, boot_time_s() * 1000)
+        probes = outages.probes_between(
+            outages.read_probes(self.record_path), began_s * 1000 - 100, boot_time_s() * 1000
+        )
         found = [outage for outage in outages.find_outages(probes) if outage.is_certain]
         longest = max(found, key=lambda outage: outage.length_ms, default=None)
         entries = failover_phases.read_logs(self.lab.directory, began_s)
         ok = [probe for probe in probes if probe.ok]
-        return StepResult(
+        return OutageMeasurement(
             outage_ms=longest.length_ms if longest is not None else 0.0,
             node_before=ok[0].node if ok else "",
             node_after=ok[-1].node if ok else "",
-            phases=failover_phases.measure_phases(entries, GROUP, began_s),
+            phases=failover_phases.measure_phases(entries, GROUP_NAME, began_s),
         )
 
     def server_pid(self, machine: Machine) -> int:
@@ -223,14 +225,14 @@ class Scenario:
         return found[0]
 
 
-def _own_user() -> str:
+def _current_user() -> str:
     try:
         return pwd.getpwuid(os.geteuid()).pw_name
     except KeyError:
         raise LabError("lab_user_without_name", number=os.geteuid()) from None
 
 
-def prefer_own_programs() -> None:
+def prepend_venv_to_path() -> None:
     """Put this Python environment's programs first in PATH, for everything that a lab starts."""
     os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', '')}"
 

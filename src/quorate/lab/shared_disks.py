@@ -16,14 +16,14 @@ from typing import Final
 from quorate.adapters import file_systems
 from quorate.lab import backends, machine_disk
 from quorate.lab.cluster import Lab
-from quorate.lab.ledger import Ledger
+from quorate.lab.ledger import CleanupLedger
 from quorate.lab.plan import LEDGER_FILE, LabError, Machine
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 DEVICE_DIRECTORY: Final = "/run/disks"
 """The directory in which every machine sees the disks by name."""
-SIZE_BYTES: Final = 512 << 20
+SHARED_DISK_SIZE_BYTES: Final = 512 << 20
 """The size of a disk. The image is sparse."""
 COMMAND_TIMEOUT_S: Final = 60.0
 
@@ -45,9 +45,9 @@ class SharedDisks:
         """The devices of each powered-on machine, by disk name."""
         self._power = threading.Lock()
         for image in self._images.values():
-            Ledger(lab.directory / LEDGER_FILE).record_disk(image)
+            CleanupLedger(lab.directory / LEDGER_FILE).record_disk(image)
             with image.open("wb") as file:
-                file.truncate(SIZE_BYTES)
+                file.truncate(SHARED_DISK_SIZE_BYTES)
             _run("mkfs.ext4", "-q", "-E", "nodiscard", str(image))
 
     def attach(self, machine: str | int) -> None:

@@ -23,15 +23,15 @@ from typing import Final, NoReturn
 
 from quorate.adapters.process import kernel
 from quorate.lab import machine_disk
-from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT
 
-SYSTEMD: Final = "/lib/systemd/systemd"
-SYSTEM_ENVIRONMENT: Final = "QUORATE_LAB_SYSTEM"
-UNIT: Final = "quorate.service"
-PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+SYSTEMD_EXECUTABLE: Final = "/lib/systemd/systemd"
+ROOTFS_ENV_VAR: Final = "QUORATE_LAB_SYSTEM"
+QUORATE_UNIT: Final = "quorate.service"
+DEFAULT_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 BOOT_CHECK_INTERVAL_S: Final = 0.05
 
-SOURCE: Final = Path(__file__).resolve().parents[3]
+SOURCE_ROOT: Final = Path(__file__).resolve().parents[3]
 _DEVICES: Final = ("null", "zero", "full", "random", "urandom", "tty")
 _LINKS: Final = {"ptmx": "pts/ptmx", "fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}
 _CONSOLES: Final = ("getty.target", "console-getty.service", "systemd-pstore.service")
@@ -48,16 +48,19 @@ def create_root(machine: str, directory: Path) -> Path:
     new = not (disk / "files").exists()
     for made in (root, disk / "files", disk / "work"):
         made.mkdir(exist_ok=True)
-    system = os.environ.get(SYSTEM_ENVIRONMENT) or "/"
+    system = os.environ.get(ROOTFS_ENV_VAR) or "/"
     _mount("-t", "overlay", "-o", f"lowerdir={system},upperdir={disk}/files,workdir={disk}/work", "overlay", str(root))
     if new:
         _install(machine, root, with_quorate=system == "/")
         machine_disk.sync()
     _mount_kernel_files(root)
-    for path, place in ((directory.parent / SHARED_DIRECTORY, SHARED_POINT), (directory.parent / "administrator", "")):
+    for path, place in (
+        (directory.parent / SHARED_DIRECTORY, SHARED_MOUNT_POINT),
+        (directory.parent / "administrator", ""),
+    ):
         path.mkdir(exist_ok=True)
         _bind(path, root / (place or str(path)).lstrip("/"))
-    for path in {SOURCE, Path(sys.prefix), Path(sys.base_prefix)}:
+    for path in {SOURCE_ROOT, Path(sys.prefix), Path(sys.base_prefix)}:
         if path.stat().st_dev != Path("/").stat().st_dev:  # an overlay covers only one file system
             _bind(path, root / str(path).lstrip("/"))
     return root
@@ -70,8 +73,8 @@ def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
     """
     kernel.pivot_root(str(root))
     _mount("--make-rshared", "/")
-    environment = {"container": "lxc", "PATH": PATH}
-    os.execve(SYSTEMD, (SYSTEMD, "--system", "--log-target=journal", *arguments), environment)
+    environment = {"container": "lxc", "PATH": DEFAULT_PATH}
+    os.execve(SYSTEMD_EXECUTABLE, (SYSTEMD_EXECUTABLE, "--system", "--log-target=journal", *arguments), environment)
 
 
 def wait_for_boot(command: list[str], timeout_s: float) -> str:
@@ -117,7 +120,7 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
     for path in (*masked, root / "etc/tmpfiles.d/tmp.conf", root / "etc/systemd/system/tmp.mount"):
         path.unlink(missing_ok=True)
         path.symlink_to("/dev/null")
-    packaged, unit = root / "usr/lib/systemd/system" / UNIT, SOURCE / "packaging/systemd" / UNIT
+    packaged, unit = root / "usr/lib/systemd/system" / QUORATE_UNIT, SOURCE_ROOT / "packaging/systemd" / QUORATE_UNIT
     if with_quorate and unit.exists():  # this release runs from its source, so no package has installed it
         shutil.copyfile(unit, packaged)
         program = root / "usr/bin/quorate"
@@ -127,7 +130,7 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
         version.parent.mkdir(exist_ok=True)
         version.unlink(missing_ok=True)
         version.symlink_to(sys.prefix)
-        _make_accessible(root, {SOURCE, Path(sys.prefix), Path(sys.base_prefix)})
+        _make_accessible(root, {SOURCE_ROOT, Path(sys.prefix), Path(sys.base_prefix)})
 
 
 def _make_accessible(root: Path, directories: set[Path]) -> None:

@@ -20,26 +20,26 @@ from typing import Final
 from quorate.adapters.contexts import ClientContext, safe_file_name, write_context
 from quorate.client.endpoints import DEFAULT_PORT
 from quorate.lab import backends, qemu, systemd_machine
-from quorate.lab.backends import error_text, role_of
-from quorate.lab.ledger import Process
-from quorate.lab.namespaces import BOOT_TIMEOUT_S, Namespaces, in_cgroup
+from quorate.lab.backends import error_text, process_role
+from quorate.lab.ledger import ProcessIdentity
+from quorate.lab.namespaces import BOOT_TIMEOUT_S, NamespaceBackend, wrap_in_cgroup
 from quorate.lab.plan import (
-    CLIENT,
+    CLIENT_MACHINE_NAME,
     CLIENT_NETWORK,
     CONTROL_NETWORK,
     IMAGE_DIRECTORY,
-    Hardware,
     LabError,
+    LabPlan,
     Machine,
     Network,
-    Plan,
+    VirtualMachineSettings,
 )
 from quorate.model.base import decode, replace
 from quorate.runtime.overriding import override
 
 COMMAND_TIMEOUT_S: Final = 60.0
 """Timeout for each command that this module runs on a machine, in guest seconds."""
-CONSOLE_LINES: Final = 3
+CONSOLE_TAIL_LINES: Final = 3
 _SSH_OPTIONS: Final = (
     "BatchMode=yes",
     "StrictHostKeyChecking=no",
@@ -52,13 +52,13 @@ _SSH_OPTIONS: Final = (
 )
 
 
-class VirtualMachines(Namespaces):
+class VirtualMachineBackend(NamespaceBackend):
     """Runs a lab's machines with QEMU."""
 
-    def __init__(self, plan: Plan, hardware: Hardware, directory: Path) -> None:
+    def __init__(self, plan: LabPlan, hardware: VirtualMachineSettings, directory: Path) -> None:
         super().__init__(plan, directory)
         self._plan, self._hardware = plan, hardware
-        self._client = plan.machine(CLIENT)
+        self._client = plan.machine(CLIENT_MACHINE_NAME)
 
     @override
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
@@ -73,11 +73,11 @@ class VirtualMachines(Namespaces):
             self._make_disks(machine)
         self._create_cgroups(self._cgroup_of(machine))
         self._close_ssh(machine)
-        options = [f"systemd.mask={systemd_machine.UNIT}"] if bare else []
+        options = [f"systemd.mask={systemd_machine.QUORATE_UNIT}"] if bare else []
         argv = qemu.command(self._directory, machine, self._hardware, options, datetime.now(UTC).timestamp())
         switch = str(self._init_process(self._switch_machine).pid)
-        self._on_host(machine, in_cgroup(self._cgroup_of(machine), ("nsenter", "-t", switch, "--net", *argv)))
-        self._ledger.record_process(machine.name, Process.of(int((own / "pid").read_text())))
+        self._on_host(machine, wrap_in_cgroup(self._cgroup_of(machine), ("nsenter", "-t", switch, "--net", *argv)))
+        self._ledger.record_process(machine.name, ProcessIdentity.from_pid(int((own / "pid").read_text())))
         self._switch.plug(machine)
 
     def wait_for_boot(self, machine: Machine) -> None:
@@ -152,7 +152,7 @@ class VirtualMachines(Namespaces):
         with contextlib.suppress(LabError):  # it is off, paused or booting
             lines = self._on_machine(machine, "ps", "-eww", "-o", "pid=,args=") if machine.number else []
             for pid, *arguments in map(str.split, lines):
-                if role := role_of(arguments):
+                if role := process_role(arguments):
                     found.setdefault(role, []).append(int(pid))
         return found
 
@@ -171,7 +171,7 @@ class VirtualMachines(Namespaces):
         known = self._hardware.disks if machine.number else ()
         if disk not in known:
             raise LabError("input_unknown", kind="data disk", name=repr(disk), known=", ".join(known) or "none")
-        qemu.set_failing(self._directory / machine.name, disk, failing=failing, running=self.is_on(machine))
+        qemu.set_disk_failing(self._directory / machine.name, disk, failing=failing, running=self.is_on(machine))
 
     def delay(self, machine: Machine, networks: Sequence[Network], delay_ms: int, loss_percent: float) -> None:
         """Delay or drop the packets that a node sends on these networks, until the next call or reboot."""
@@ -235,7 +235,7 @@ class VirtualMachines(Namespaces):
     def _not_started(self, machine: Machine, problem: str) -> LabError:
         """Return the error with the tail of the console log, because a new lab is deleted after this error."""
         lines = self._log(machine).read_text(errors="replace").splitlines() if self._log(machine).exists() else []
-        console = " / ".join(lines[-CONSOLE_LINES:]) or "nothing"
+        console = " / ".join(lines[-CONSOLE_TAIL_LINES:]) or "nothing"
         return LabError("virtual_machine_not_started", machine=machine.name, problem=problem, console=console)
 
     def _log(self, machine: Machine) -> Path:

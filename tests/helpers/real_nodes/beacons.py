@@ -18,7 +18,7 @@ from real_nodes.cable import CLONE_NEWNET
 from real_nodes.virtual_labs import TIMEOUT_S, Machines
 
 from quorate.adapters.process import kernel
-from quorate.lab.plan import CLIENT, CONTROL_NETWORK
+from quorate.lab.plan import CLIENT_MACHINE_NAME, CONTROL_NETWORK
 
 STEP_S = 0.2
 _ADDRESS = (CONTROL_NETWORK.address(254), 7000)
@@ -125,7 +125,7 @@ class Beacons:
 def watched(machines: Machines) -> Iterator[Beacons]:
     """Receive reports. At the end, check that no group has run twice, remove all faults, and destroy the groups."""
     beacons, lab, done = Beacons(machines), machines.lab, threading.Event()
-    client = lab.backend.execution_target(lab.machine(CLIENT)).first_process
+    client = lab.backend.execution_target(lab.machine(CLIENT_MACHINE_NAME)).first_process
 
     def receive() -> None:
         network = os.open(f"/proc/{client}/ns/net", os.O_RDONLY)

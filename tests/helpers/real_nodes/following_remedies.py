@@ -14,7 +14,7 @@ from typing import NamedTuple
 from real_nodes.under_watch import Cluster, until
 
 from quorate.lab import backends
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 TIMEOUT_S = 90.0
 COMMAND = re.compile(
@@ -43,7 +43,7 @@ def ways_in(remedy: str) -> list[str]:
 
 def execute(cluster: Cluster, asked: str, command: Command) -> str:
     """Run a proposed command. Fail if it is refused. A node starts in the background, and all others end."""
-    line, machine = (*PROGRAM, *shlex.split(command.words)), cluster.lab.machine(command.node or asked)
+    line, machine = (*CLI_ARGV, *shlex.split(command.words)), cluster.lab.machine(command.node or asked)
     if command.words == "node run":
         backends.start(cluster.lab.backend, machine, line, cluster.lab.bootstrap(lambda _: None).log_path(machine))
         return ""

@@ -13,7 +13,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.paths import FilePaths
 
 TIMEOUT_S = 60.0
@@ -37,7 +37,7 @@ def shut_down(lab: Lab, *order: int) -> None:
 def start(lab: Lab, *nodes: int) -> None:
     """Switch these machines on."""
     for node in nodes:
-        lab.power_on(node, PROGRAM)
+        lab.power_on(node, CLI_ARGV)
 
 
 def until_voting(lab: Lab, *nodes: int) -> None:
@@ -70,7 +70,7 @@ def force_as_told(lab: Lab, *, asked: int, on: int) -> None:
     stop_node(lab, on)
 
     def answer(text: str) -> subprocess.CompletedProcess[str]:
-        line = ("sh", "-c", 'echo "$0" | "$@"', text, *PROGRAM, *words)
+        line = ("sh", "-c", 'echo "$0" | "$@"', text, *CLI_ARGV, *words)
         return backends.run(lab.backend, lab.machine(on), line, timeout_s=2 * TIMEOUT_S, capture=True)
 
     assert "cluster_name_differs" in answer("no").stderr
@@ -78,4 +78,4 @@ def force_as_told(lab: Lab, *, asked: int, on: int) -> None:
     print(done.stderr, done.stdout)
     assert done.returncode == 0
     assert re.search(r"after \d{4}-.* are lost", done.stderr)
-    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(on))
+    lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(on))

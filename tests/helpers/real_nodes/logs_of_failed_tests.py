@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 
 LINES = 40
 FEW = 8
@@ -27,7 +27,7 @@ def pytest_runtest_makereport(
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Add the logs of the running lab to the report of a failed test."""
     report = yield
-    if report.failed and (directory := os.environ.get(DIRECTORY_ENVIRONMENT)):
+    if report.failed and (directory := os.environ.get(LAB_DIRECTORY_ENV_VAR)):
         report.sections += ends_of_logs(Path(directory))
     return report
 

@@ -19,8 +19,8 @@ from real_nodes.logs_of_failed_tests import ends_of_logs
 from quorate.adapters.etcd.program import ETCD_BINARY_ENV_VAR, find_binary
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
-from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
+from quorate.lab.scenario import CLI_ARGV, Scenario
 from quorate.node.config.paths import FilePaths
 
 COMMAND_TIMEOUT_S = 60.0
@@ -39,7 +39,7 @@ def lab_directory() -> Iterator[Path]:
         pytest.MonkeyPatch.context() as environment,
     ):
         directory = Path(short) / "lab"
-        environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
+        environment.setenv(LAB_DIRECTORY_ENV_VAR, str(directory))
         environment.setenv("PATH", f"{Path(sys.executable).parent}:{os.environ['PATH']}")
         environment.setenv("HOME", short)
         try:
@@ -109,7 +109,9 @@ def state_directory(lab: Lab, machine: str | int) -> Iterator[Path]:
 
 def quorate(lab: Lab, number: int, *words: str) -> subprocess.CompletedProcess[str]:
     """Run `quorate ...` on a node."""
-    return backends.run(lab.backend, lab.machine(number), (*PROGRAM, *words), timeout_s=COMMAND_TIMEOUT_S, capture=True)
+    return backends.run(
+        lab.backend, lab.machine(number), (*CLI_ARGV, *words), timeout_s=COMMAND_TIMEOUT_S, capture=True
+    )
 
 
 def quorate_output(lab: Lab, number: int, *words: str) -> str:
@@ -121,7 +123,7 @@ def quorate_output(lab: Lab, number: int, *words: str) -> str:
 
 def run_long(lab: Lab, *words: str) -> str:
     """Run a command that may take minutes, such as a restore, on the first node. Return what it printed."""
-    done = backends.run(lab.backend, lab.machine(1), (*PROGRAM, *words), timeout_s=600, capture=True)
+    done = backends.run(lab.backend, lab.machine(1), (*CLI_ARGV, *words), timeout_s=600, capture=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -18,7 +18,7 @@ from real_nodes.made_labs import namespaced, on_loopback, quorate, quorate_outpu
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.scenario import CLI_ARGV, Scenario
 
 TIMEOUT_S = 60.0
 
@@ -95,7 +95,7 @@ def three_machines() -> Cluster:
 @contextlib.contextmanager
 def _voting(name: str, count: int, *, console: bool = False) -> Iterator[Lab]:
     with on_loopback(name, count, console=console) as lab:
-        lab.bootstrap(lambda _: None, PROGRAM).bring_up()
+        lab.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         yield lab
 
 

@@ -18,8 +18,8 @@ from real_nodes.process_watch import ProcessWatch, can_run
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, failover_phases, outages
 from quorate.lab.plan import LabError
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, group_processes
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, group_processes
 from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import Lease, LeaseReader
@@ -83,11 +83,11 @@ class Cluster:
     def owners_since(self, since_s: float) -> list[str]:
         """Return the nodes that reported the group online since then, in this order."""
         entries = failover_phases.read_logs(self.lab.directory, since_s)
-        return [e.machine for e in entries if e.event == "group online" and e.fields.get("group_name") == GROUP]
+        return [e.machine for e in entries if e.event == "group online" and e.fields.get("group_name") == GROUP_NAME]
 
     def until_answering(self, *nodes: str) -> str:
         """Wait until one of these nodes answers the prober. Return that node."""
-        until(f"{GROUP} answers from {nodes}", lambda: self.scenario.serving_node() in nodes)
+        until(f"{GROUP_NAME} answers from {nodes}", lambda: self.scenario.serving_node() in nodes)
         return self.scenario.serving_node()
 
     def is_active_on(self, node: str) -> bool:
@@ -111,7 +111,9 @@ class Cluster:
 
     def assert_no_interruption(self, began_s: float) -> None:
         """Check that no client had to wait since then, and that no probe failed."""
-        probes = outages.between(outages.read_probes(self.scenario.record_path), began_s * 1000, boot_time_s() * 1000)
+        probes = outages.probes_between(
+            outages.read_probes(self.scenario.record_path), began_s * 1000, boot_time_s() * 1000
+        )
         assert outages.find_outages(probes, INTERRUPTION_MS) == []
         assert {probe.result for probe in probes} == {"ok"}
 
@@ -157,7 +159,7 @@ class Cluster:
 
     def run_node(self, node: str) -> None:
         """Start the node as its administrator would."""
-        self.lab.bootstrap(lambda _: None, PROGRAM).run(self.lab.machine(node))
+        self.lab.bootstrap(lambda _: None, CLI_ARGV).run(self.lab.machine(node))
 
     def until_complete(self) -> None:
         """Wait until every node is up, votes and has a lease. Start the nodes that do not run, or stop meanwhile."""
@@ -175,12 +177,12 @@ class Cluster:
         self.lab.heal()
         for machine in self.lab.plan.node_machines:
             if not self.lab.backend.is_on(machine):
-                self.lab.power_on(machine.name, PROGRAM)
+                self.lab.power_on(machine.name, CLI_ARGV)
             elif self.lab.backend.is_frozen(machine):
                 self.lab.unfreeze(machine.name)
         self.until_complete()
         if self.scenario.owner().name != PREFERRED_NODE:
-            self.scenario.cli(PREFERRED_NODE, "group", "move", GROUP, "--to", PREFERRED_NODE, "--wait")
+            self.scenario.cli(PREFERRED_NODE, "group", "move", GROUP_NAME, "--to", PREFERRED_NODE, "--wait")
         self.until_answering(PREFERRED_NODE)
 
     def _is_complete(self) -> bool:
@@ -214,7 +216,7 @@ def under_watch(cluster: Cluster) -> Iterator[None]:
     with contextlib.ExitStack() as checks:  # the checks also run if the test has failed: two owners are likeliest then
         checks.callback(check_probes, path)
         checks.callback(check_one_owner, watch.active_on_two_nodes)
-        with probing(cluster.lab, TARGET, path), watch.running():
+        with run_prober(cluster.lab, PROBE_TARGET, path), watch.running():
             try:
                 cluster.until_answering(PREFERRED_NODE)
                 yield

@@ -23,7 +23,7 @@ from real_nodes.made_labs import lab_directory
 
 from quorate.lab import backends, qemu
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT, CONTROL_NETWORK, SWITCH, Hardware, LabError
+from quorate.lab.plan import CLIENT_MACHINE_NAME, CONTROL_NETWORK, SWITCH_MACHINE_NAME, LabError, VirtualMachineSettings
 from quorate.runtime.clock import boot_time_s
 
 ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.needs("etcd", "qemu"), pytest.mark.soak, pytest.mark.timeout(1800)]
@@ -51,7 +51,7 @@ class Machines:
 
     def now_s(self) -> float:
         """Return the time on a clock that runs as fast as those of the machines."""
-        return boot_time_s() / self.slow + qemu.skipped_s(self.lab.directory)
+        return boot_time_s() / self.slow + qemu.skipped_idle_time_s(self.lab.directory)
 
     def until(self, what: str, holds: Callable[[], object], timeout_s: float = TIMEOUT_S, every_s: float = 1.0) -> None:
         """Wait until the condition is true. Fail after the limit."""
@@ -94,7 +94,7 @@ class Machines:
         endpoint = f"https://{CONTROL_NETWORK.address(on or next(filter(self.is_running, self.nodes)))}:7400"
         command = ("quorate", *words, "--endpoint", endpoint)
         return backends.run(
-            self.lab.backend, self.lab.machine(CLIENT), command, timeout_s=300 * self.slow, capture=True
+            self.lab.backend, self.lab.machine(CLIENT_MACHINE_NAME), command, timeout_s=300 * self.slow, capture=True
         )
 
     def quorate(self, *words: str, on: int = 0) -> str:
@@ -121,7 +121,7 @@ class Machines:
         self.nodes = tuple(range(1, nodes + 1))
         replace(self.lab.bootstrap(lambda _: None), settings=tuple(settings)).bring_up(nodes)
         self.until_complete(voters=3 if nodes == 3 else 1)
-        self.run(CLIENT, "quorate node list")  # without an endpoint, as the manual says
+        self.run(CLIENT_MACHINE_NAME, "quorate node list")  # without an endpoint, as the manual says
         for number in self.nodes:
             self.run(number, "sync")
 
@@ -180,7 +180,7 @@ class Machines:
     def until_booted_again(self, number: int, boot_id: str) -> None:
         """Wait until a machine has finished another boot than this one."""
         self.until(f"machine {number} boots", lambda: self.boot_id(number) not in {"", boot_id}, 2 * TIMEOUT_S)
-        self.lab.virtual.wait_for_boot(self.lab.machine(number))
+        self.lab.vm_backend.wait_for_boot(self.lab.machine(number))
 
     def reboot(self, number: int) -> None:
         """Reboot a machine in order, and wait until it is back."""
@@ -205,12 +205,12 @@ class Machines:
 
     def set_failing(self, number: int, disk: str = "data1", *, failing: bool) -> None:
         """Let every read and write of a data disk end with an error, or let the disk work again."""
-        self.lab.virtual.set_failing(self.lab.machine(number), disk, failing=failing)
+        self.lab.vm_backend.set_failing(self.lab.machine(number), disk, failing=failing)
 
     def on_switch(self, *words: str) -> None:
         """Run a command in the network of the switch."""
-        switch = next(machine for machine in self.lab.plan.machines if machine.name == SWITCH)
-        subprocess.run(self.lab.virtual.network_command(switch, words), check=True)
+        switch = next(machine for machine in self.lab.plan.machines if machine.name == SWITCH_MACHINE_NAME)
+        subprocess.run(self.lab.vm_backend.network_command(switch, words), check=True)
 
     def set_link(self, number: int, network: str, *, up: bool) -> None:
         """Pull or plug a cable. Other than with `lab.partition`, the machine sees that the link is lost."""
@@ -220,7 +220,7 @@ class Machines:
 @contextlib.contextmanager
 def virtual_machines(count: int, *, disks_mib: Sequence[int] = ()) -> Iterator[Machines]:
     """Boot machines that have the package of this source tree, but no cluster. QUORATE_TEST_SLOW sets `slow`."""
-    hardware = Hardware(disks_mib, int(os.environ.get("QUORATE_TEST_SLOW", "0")))
+    hardware = VirtualMachineSettings(disks_mib, int(os.environ.get("QUORATE_TEST_SLOW", "0")))
     with lab_directory():
         machines = Machines(Lab.create("virtual", count, "wide", namespaces=True, console=False, hardware=hardware))
         try:

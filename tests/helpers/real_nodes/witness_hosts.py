@@ -11,7 +11,7 @@ from real_nodes.made_labs import quorate_output
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.own_programs import python_module
 
 TIMEOUT_S = 60.0
@@ -28,7 +28,7 @@ class Witness:
         self._process: subprocess.Popen[bytes] | None = None
 
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
-        command = (*PROGRAM, "witness", *words)
+        command = (*CLI_ARGV, "witness", *words)
         return subprocess.run(
             command, env=self._environment, capture_output=True, text=True, check=False, timeout=TIMEOUT_S
         )

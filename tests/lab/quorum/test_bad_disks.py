@@ -21,7 +21,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.model.records import Put
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
@@ -38,7 +38,7 @@ TIMEOUT_S = 30.0
 def lab() -> Iterator[Lab]:
     """Three nodes. The database member of node3 has its own file system."""
     with on_loopback("d-disks", 3) as made:
-        recipe = made.bootstrap(lambda _: None, PROGRAM)
+        recipe = made.bootstrap(lambda _: None, CLI_ARGV)
         one, two, three = made.plan.node_machines
         recipe.create(one)
         recipe.run(one)
@@ -67,7 +67,7 @@ def mount(*words: str) -> None:
 
 
 def status(lab: Lab, number: int) -> dict[str, Any]:
-    words = (*PROGRAM, "status", "--json")
+    words = (*CLI_ARGV, "status", "--json")
     done = backends.run(lab.backend, lab.machine(number), words, timeout_s=TIMEOUT_S, capture=True)
     empty = {"store": {"voters_up": []}, "problems": []}
     return json.loads(done.stdout) if done.returncode == 0 else empty

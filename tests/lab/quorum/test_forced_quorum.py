@@ -10,7 +10,7 @@ from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import GROUP, PROGRAM, Scenario
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, Scenario
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -24,7 +24,7 @@ def three(three_machines: Cluster) -> Scenario:
 
 def start(scenario: Scenario, *words: str) -> tuple[int, str]:
     """Run `cluster start` on node1; return its exit status and its standard error."""
-    line = (*PROGRAM, "cluster", "start", *words)
+    line = (*CLI_ARGV, "cluster", "start", *words)
     done = backends.run(scenario.lab.backend, scenario.lab.machine(1), line, timeout_s=90.0, capture=True)
     return done.returncode, done.stderr
 
@@ -48,7 +48,7 @@ def test_force_quorum_starts_one_node_without_the_other_and_the_quorum_storage()
         words = ("--force-quorum", "--without", "node2", "--without", "quorum", "--cluster", "d-forced2")
         status, said = start(two, *words)
         assert status == 0, said
-        lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(1))
+        lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(1))
         two.wait_until("node1 is up alone", lambda: two.has_voters_up(1), 60.0)
         assert "last-acknowledged" in str(two.cli_json("group", "list"))
         assert two.cli_json("quorum", "show")["model"] == "node_majority"
@@ -75,8 +75,8 @@ def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> No
         assert status == 0, said
         status, said = start(two, *words)  # as after an interruption: the command continues where it stopped
         assert status == 0, said
-        lab.power_on(2, PROGRAM)  # the record named this node before
-        lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(1))
+        lab.power_on(2, CLI_ARGV)  # the record named this node before
+        lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(1))
         two.wait_until("both vote", lambda: two.has_voters_up(2), 60.0)
         assert two.cli_json("quorum", "show")["model"] == "light_witness"
         for node in (1, 2):
@@ -96,7 +96,7 @@ def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet
         status, said = start(three, *words)
         assert status == 0, said
         for node in ("node3", "node2") * 3:  # their revisions and the numbers of their assignments get ahead
-            three.cli(2, "group", "move", GROUP, "--to", node, "--wait")
+            three.cli(2, "group", "move", GROUP_NAME, "--to", node, "--wait")
         three.cli(2, "group", "create", "abandoned")
         cluster.run_node("node1")
         three.wait_until("node1 runs the group, too", lambda: cluster.is_active_on("node1"), 60.0)
@@ -105,7 +105,7 @@ def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet
         three.wait_until("all three vote", lambda: three.has_voters_up(3), 60.0)
         for node in ("node3", "node2"):
             assert "abandoned" not in three.cli(node, "group", "list")
-            three.cli(1, "group", "move", GROUP, "--to", node, "--wait")
+            three.cli(1, "group", "move", GROUP_NAME, "--to", node, "--wait")
             assert cluster.is_active_on(node)
 
 
@@ -131,14 +131,14 @@ def test_force_quorum_keeps_the_last_acknowledged_change_and_lost_nodes_rejoin(t
         assert (status, code in said) == (2, True), said
     status, said = start(three, *forced)
     assert status == 0, said
-    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(1))
+    lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(1))
     three.wait_until("node1 is up alone", lambda: voters_up(lab) == ["node1"], 60.0)
     assert "last-acknowledged" in str(three.cli_json("group", "list"))
     shown = three.cli_json("quorum", "show")
     assert (shown["forced"], shown["needed"]) == (True, 1)
     assert is_said_to_be_forced(three)
     for node in (2, 3):
-        lab.power_on(node, program=PROGRAM)
+        lab.power_on(node, program=CLI_ARGV)
     three.wait_until("all three vote", lambda: three.has_voters_up(3), 60.0)
     three.wait_until("nothing is forced any more", lambda: not is_said_to_be_forced(three), 20.0)
     for node in (2, 3):
@@ -157,7 +157,7 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
     began_s = boot_time_s()
     for node in (2, 3):  # these two would be a majority
         lab.power_on(node, program=None)
-        line = (*PROGRAM, "node", "run", "--prevent-quorum")
+        line = (*CLI_ARGV, "node", "run", "--prevent-quorum")
         backends.start(lab.backend, lab.machine(node), line, lab.bootstrap(lambda _: None).log_path(lab.machine(node)))
 
     def waiting() -> set[str]:
@@ -171,12 +171,12 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
     three.wait_until("both have decided to wait", lambda: waiting() == {"node2", "node3"})
     three.wait_until("they hear each other", lambda: hear("node2, node3"))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3))
-    lab.power_on(1, program=PROGRAM)
+    lab.power_on(1, program=CLI_ARGV)
     three.wait_until("node1 has started its member", lambda: _runs(lab, 1, "etcd"))
     three.wait_until("they hear node1", lambda: hear("node1, node2, node3"))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3)), "one vote of three is no active cluster"
     lab.power_off(3)
-    lab.power_on(3, program=PROGRAM)
+    lab.power_on(3, program=CLI_ARGV)
     three.wait_until("all three vote", lambda: three.has_voters_up(3), 60.0)
     assert json.loads(three.cli(2, "quorum", "show", "--json"))["prevented"]
 

@@ -11,7 +11,7 @@ from real_nodes.under_watch import until
 from servers.object_servers import ObjectServers, running_servers, write_credentials
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = [pytest.mark.etcd, pytest.mark.needs("azurite")]
 
@@ -76,12 +76,12 @@ def test_one_node_starts_alone_when_the_record_in_the_bucket_allows_it(beside_a_
     until("node2 knows the witness, too", lambda: margin(lab, 2) == (2, 1), TIMEOUT_S)
     for node in (1, 2):
         lab.power_off(node)
-    lab.power_on(2, PROGRAM)  # the record names both: the first one to start may go on alone
+    lab.power_on(2, CLI_ARGV)  # the record names both: the first one to start may go on alone
     until("node2 goes on alone", lambda: margin(lab, 2) == (1, 0), TIMEOUT_S)
     until(
         "it writes", lambda: quorate(lab, 2, "group", "create", "written-alone").returncode in {DONE, EXISTS}, TIMEOUT_S
     )
-    lab.power_on(1, PROGRAM)
+    lab.power_on(1, CLI_ARGV)
     until("either may continue alone", lambda: margin(lab, 1) == (2, 1), TIMEOUT_S)
     assert "written-alone" in quorate_output(lab, 1, "group", "list")
 

@@ -23,7 +23,7 @@ from servers.scsi_driver import scsi_driver
 from quorate.adapters.file_systems import is_released
 from quorate.adapters.scsi.reservations import ReservationClient
 from quorate.lab import backends
-from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.scenario import CLI_ARGV, Scenario
 from quorate.lab.shared_disks import SharedDisks, disk_path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300), pytest.mark.needs("iscsi", "procps")]
@@ -109,14 +109,14 @@ def test_survivor_goes_on_with_the_newest_data_after_a_power_loss_of_the_holder(
     until("the other node has the disk", lambda: cluster.holder(on=other) == other, TIMEOUT_S)
     quorate_output(cluster.lab, other, "group", "create", "written-while-away")
     cluster.disks.power_off(other)
-    cluster.lab.power_on(holder, PROGRAM)
+    cluster.lab.power_on(holder, CLI_ARGV)
     cluster.disks.attach(holder)
     until(
         "the change is there",
         lambda: "written-while-away" in str(shown(cluster.lab, "group", "list", on=holder)),
         TIMEOUT_S,
     )
-    cluster.lab.power_on(other, PROGRAM)
+    cluster.lab.power_on(other, CLI_ARGV)
     cluster.disks.attach(other)
     cluster.wait_for_all_votes()
 
@@ -130,7 +130,7 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
     subprocess.run(
         ("unshare", "-m", "sh", "-c", script, "sh", cluster.lab.directory / f"{DISK}.disk", tmp_path), check=True
     )
-    cluster.lab.power_on(holder, PROGRAM)
+    cluster.lab.power_on(holder, CLI_ARGV)
     cluster.disks.attach(holder)
 
     def status() -> str:
@@ -138,7 +138,7 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
         return " ".join((done.stdout + done.stderr).split())
 
     until("the status says so", lambda: "the data of the quorum resource are missing" in status(), TIMEOUT_S)
-    cluster.lab.power_on(3 - holder, PROGRAM)
+    cluster.lab.power_on(3 - holder, CLI_ARGV)
     cluster.disks.attach(3 - holder)
     members = ("pgrep", "--full", "data-dir.*/proc/self/fd")
     until(
@@ -174,7 +174,7 @@ def test_other_node_takes_the_disk_and_goes_on_alone_if_only_the_disk_votes(clus
 def test_disk_that_the_cluster_no_longer_uses_has_no_mount_and_no_reservation(cluster: Cluster) -> None:
     for machine in cluster.lab.plan.node_machines:
         if not cluster.lab.backend.is_on(machine):
-            cluster.lab.power_on(machine.name, PROGRAM)
+            cluster.lab.power_on(machine.name, CLI_ARGV)
             cluster.disks.attach(machine.name)
     until("both nodes are up", lambda: node_states(cluster.lab) == {"node1": "up", "node2": "up"}, TIMEOUT_S)
     quorate_output(cluster.lab, 1, "quorum", "set", "node_majority", "--wait")

@@ -16,8 +16,8 @@ from real_nodes.witness_hosts import Witness
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.backup_archive import read_archive
 
@@ -40,7 +40,7 @@ def check_changes(lab: Lab, node: int, *authors: int) -> None:
 def until_served(cluster: Cluster, *nodes: str) -> None:
     until("the group runs", lambda: any(map(cluster.is_active_on, nodes)), TIMEOUT_S)
     cluster.scenario.record_path.unlink(missing_ok=True)
-    with probing(cluster.lab, TARGET, cluster.scenario.record_path):
+    with run_prober(cluster.lab, PROBE_TARGET, cluster.scenario.record_path):
         cluster.until_answering(*nodes)
 
 
@@ -84,7 +84,7 @@ def test_first_of_three_goes_on_alone_and_the_last_voter_returns_behind_a_partit
         until_voting(lab, 1, 2)
         lab.power_on(3, program=None)
         lab.partition(3, "others")
-        line = (*PROGRAM, "node", "run", "--prevent-quorum")
+        line = (*CLI_ARGV, "node", "run", "--prevent-quorum")
         backends.start(lab.backend, lab.machine(3), line, lab.bootstrap(lambda _: None).log_path(lab.machine(3)))
         until_status_says(lab, 3, "The node has no lease")
         cluster.until_cluster_had_its_chance("node1", "node2")
@@ -96,7 +96,7 @@ def test_first_of_three_goes_on_alone_and_the_last_voter_returns_behind_a_partit
         cluster.until_ended("node3")
         until_voting(lab, 1, 2, 3)
         check_changes(lab, 3, 1)
-        three.cli(1, "group", "move", GROUP, "--to", "node3", "--wait")
+        three.cli(1, "group", "move", GROUP_NAME, "--to", "node3", "--wait")
         until_served(cluster, "node3")
 
 

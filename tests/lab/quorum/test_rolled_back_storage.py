@@ -14,7 +14,7 @@ from real_nodes.made_labs import namespaced, seen_from_here
 
 from quorate.lab import backends
 from quorate.lab.plan import SHARED_DIRECTORY, LabError
-from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.scenario import CLI_ARGV, Scenario
 from quorate.wire.backup_archive import read_archive
 
 pytestmark = [pytest.mark.etcd, pytest.mark.root]
@@ -31,7 +31,7 @@ def codes(scenario: Scenario, node: int) -> dict[str, str]:
     done = backends.run(
         scenario.lab.backend,
         scenario.lab.machine(node),
-        (*PROGRAM, "status", "--json"),
+        (*CLI_ARGV, "status", "--json"),
         timeout_s=30.0,
         capture=True,
     )
@@ -60,10 +60,10 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
     for part in shared.iterdir():
         shutil.rmtree(part) if part.is_dir() else part.unlink()
     shutil.copytree(older, shared, dirs_exist_ok=True)
-    two.lab.power_on(2, PROGRAM)
+    two.lab.power_on(2, CLI_ARGV)
     two.wait_until("node2 goes on with what is there", lambda: voters_up(two) == 2, 40.0)
     assert "acknowledged-11" not in str(two.cli_json("group", "list"))
-    two.lab.power_on(1, PROGRAM)
+    two.lab.power_on(1, CLI_ARGV)
     two.wait_until("node1 has kept its copy", lambda: "database_went_back" in codes(two, 1), 60.0)
     kept = next(seen_from_here(two.lab, 1).glob("copy-r*.tar"))
     told = two.cli(1, "cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")

@@ -16,7 +16,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
@@ -33,7 +33,7 @@ def lose_power_during_writes(lab: Lab, *nodes: int) -> Path:
     for node in nodes:
         lab.power_off(node)
     for node in nodes:
-        lab.power_on(node, PROGRAM)
+        lab.power_on(node, CLI_ARGV)
     return record
 
 

@@ -13,7 +13,7 @@ from real_nodes.made_labs import node_states, on_loopback, quorate, quorate_outp
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 
 pytestmark = pytest.mark.etcd
 
@@ -24,7 +24,7 @@ TIMEOUT_S = 60.0
 def lab() -> Iterator[Lab]:
     """Two nodes that vote with a light witness, and a third node that joined later."""
     with on_loopback("d-third", 3) as made:
-        recipe = made.bootstrap(lambda _: None, PROGRAM)
+        recipe = made.bootstrap(lambda _: None, CLI_ARGV)
         first, second, third = made.plan.node_machines
         recipe.create(first)
         recipe.run(first)
@@ -70,7 +70,7 @@ def test_third_node_has_no_vote_and_the_member_of_a_voter_can_be_rebuilt(lab: La
 def test_third_node_replaces_a_stopped_voter_and_keeps_the_vote(lab: Lab) -> None:
     quorate_output(lab, 1, "node", "stop", "node2", "--wait")
     either(lab, "node1", "node3")
-    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(2))
+    lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(2))
     until("node2 is up", lambda: "node2" in up(lab), TIMEOUT_S)
     either(lab, "node1", "node3")
 
@@ -93,6 +93,6 @@ def test_last_node_with_a_light_witness_can_restart_alone(lab: Lab) -> None:
     assert (quorum(lab)["holder"], quorum(lab)["further_losses"]) == ("node1", 0)
     assert "last_node" in quorate(lab, 1, "node", "evict", "node1", "--force").stderr
     lab.power_off(1)
-    lab.power_on(1, PROGRAM)
+    lab.power_on(1, CLI_ARGV)
     until("node1 votes alone again", lambda: voting(lab) == ["node1"] and up(lab) == ["node1"], TIMEOUT_S)
     quorate_output(lab, 1, "group", "create", "after")

@@ -19,8 +19,8 @@ from real_nodes.under_watch import INTERRUPTION_MS, Cluster
 
 from quorate.lab import backends, outages
 from quorate.lab.plan import LabError
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
@@ -34,7 +34,7 @@ def two() -> Iterator[Scenario]:
         scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         scenario.create_group("node1")
         start_writer(scenario, "node1", "many", 60.0, count=1_100)  # from now on a temporary member needs a snapshot
-        with probing(scenario.lab, TARGET, scenario.record_path):
+        with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
             yield scenario
         check_probes(scenario.record_path)
 
@@ -55,7 +55,7 @@ def whole(two: Scenario) -> Iterator[None]:
     two.lab.heal()
     for machine in two.lab.plan.node_machines:
         if not two.lab.backend.is_on(machine):
-            two.lab.power_on(machine.name, PROGRAM)
+            two.lab.power_on(machine.name, CLI_ARGV)
     two.wait_until("either may go on alone", lambda: either(two), 90.0)
     two.wait_until("the group is at home", lambda: two.serving_node() == "node1", 60.0)
 
@@ -113,7 +113,7 @@ def waits(scenario: Scenario, node: int) -> bool:
 
 def noticed(scenario: Scenario, began_s: float) -> list[object]:
     """Return the outages since then that a client would notice."""
-    probes = outages.between(outages.read_probes(scenario.record_path), began_s * 1000, boot_time_s() * 1000)
+    probes = outages.probes_between(outages.read_probes(scenario.record_path), began_s * 1000, boot_time_s() * 1000)
     return [*outages.find_outages(probes, INTERRUPTION_MS)]
 
 
@@ -130,7 +130,7 @@ def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Sce
     shown = two.cli_json("quorum", "show")
     assert (shown["needed"], shown["further_losses"]) == (1, 0)
     alone = start_writer(two, "node2", "alone", 5.0)
-    two.lab.power_on("node1", PROGRAM)
+    two.lab.power_on("node1", CLI_ARGV)
     two.wait_until("either may go on alone", lambda: either(two), 90.0)
     check_nothing_lost(lost(two, "node1", alone).split())
 
@@ -145,7 +145,7 @@ def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
     two.wait_until("node1 goes on alone", lambda: two.has_voters_up(1))
     two.cli(1, "group", "create", "newest")
     two.lab.power_off("node1")
-    two.lab.power_on("node2", PROGRAM)
+    two.lab.power_on("node2", CLI_ARGV)
     refusal = "node 1 may have changes that are missing on this node"
     two.wait_until(
         "node2 has read the record, and says that it waits", lambda: refusal in said(two, 2, "quorum", "show")
@@ -154,7 +154,7 @@ def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
         two.cli(2, "group", "create", "stale")
     assert "light_witness_waits" in said(two, 2, "quorum", "show")
     two.lab.power_off("node2")
-    two.lab.power_on("node1", PROGRAM)  # alone, and named by the record
+    two.lab.power_on("node1", CLI_ARGV)  # alone, and named by the record
     two.wait_until("the newest database is there", lambda: "newest" in groups(two), 60.0)
     two.cli(1, "group", "delete", "newest")
 
@@ -170,7 +170,7 @@ def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(t
     written = Path(path).read_text()
     for node in (1, 2):
         with pytest.raises(LabError):
-            two.cli(node, "group", "set", GROUP, "description=written without a majority")
+            two.cli(node, "group", "set", GROUP_NAME, "description=written without a majority")
     assert Path(path).read_text() == written
     assert all(waits(two, node) for node in (1, 2))
     for node in (1, 2):
@@ -187,7 +187,7 @@ def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Sc
     path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "node", "stop", "node2", "--wait")
     two.wait_until("node1 alone votes", lambda: two.has_voters_up(1))
-    two.lab.bootstrap(lambda _: None, PROGRAM).run(two.lab.machine(2))
+    two.lab.bootstrap(lambda _: None, CLI_ARGV).run(two.lab.machine(2))
     two.wait_until("either may go on alone", lambda: either(two), 90.0)
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "30")
     shown = two.cli_json("quorum", "show")

@@ -17,9 +17,9 @@ from real_nodes.made_labs import group_names, namespaced
 from real_nodes.silences import check_survivor_keeps_its_program
 
 from quorate.lab import backends
-from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
-from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
+from quorate.lab.probes.probing import run_prober
+from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("procps")]
 
@@ -32,7 +32,7 @@ def two() -> Iterator[Scenario]:
     with namespaced("d-two", 2, quorum="directory") as scenario:
         scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         scenario.create_group("node1")
-        with probing(scenario.lab, TARGET, scenario.record_path):
+        with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
             yield scenario
         check_probes(scenario.record_path)
 
@@ -43,7 +43,7 @@ def whole(two: Scenario) -> Iterator[None]:
     yield
     for machine in two.lab.plan.node_machines:
         if not two.lab.backend.is_on(machine):
-            two.lab.power_on(machine.name, PROGRAM)
+            two.lab.power_on(machine.name, CLI_ARGV)
     two.wait_until("all three vote", lambda: two.has_voters_up(3), 60.0)
     two.wait_until("the group is at home", lambda: two.serving_node() == "node1", 60.0)
 
@@ -66,7 +66,9 @@ def up(scenario: Scenario) -> set[str]:
 
 def refused(scenario: Scenario, *words: str) -> str:
     """Run a command that must be refused; return its error output."""
-    done = backends.run(scenario.lab.backend, scenario.lab.machine(1), (*PROGRAM, *words), timeout_s=30.0, capture=True)
+    done = backends.run(
+        scenario.lab.backend, scenario.lab.machine(1), (*CLI_ARGV, *words), timeout_s=30.0, capture=True
+    )
     assert done.returncode == 2, done.stderr
     return done.stderr
 
@@ -79,7 +81,7 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     """The lost node has old data, and starts first after a loss of both nodes."""
     victim = holder(two)
     other = "node2" if victim == "node1" else "node1"
-    two.cli(1, "group", "move", GROUP, "--to", victim, "--wait")
+    two.cli(1, "group", "move", GROUP_NAME, "--to", victim, "--wait")
     two.lab.power_off(victim)
     two.wait_until("the group responds from the other node", lambda: two.serving_node() == other)
     two.wait_until("it has the storage, too", lambda: holder(two) == other)
@@ -87,7 +89,7 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     assert (shown["needed"], shown["further_losses"]) == (2, 0)
     two.cli(other, "group", "create", "written-while-away")
     two.lab.power_off(other)
-    two.lab.power_on(victim, PROGRAM)
+    two.lab.power_on(victim, CLI_ARGV)
     two.wait_until("the lost node has the group, alone", lambda: two.serving_node() == victim, 40.0)
     check_nothing_lost({"written-while-away"} - group_names(two.cli_json("group", "list")))
     two.cli(victim, "group", "delete", "written-while-away")
@@ -129,7 +131,7 @@ def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario)
     away = "node2" if holder(two) == "node1" else "node1"
     two.lab.power_off(away)
     two.wait_until("it is missed", lambda: up(two) == {"node1", "node2"} - {away})
-    two.lab.power_on(away, PROGRAM)  # this node has no member: it must find the one on the storage
+    two.lab.power_on(away, CLI_ARGV)  # this node has no member: it must find the one on the storage
     two.wait_until("it is back", lambda: up(two) == {"node1", "node2"}, 40.0)
     two.wait_until("the group is at home", lambda: two.serving_node() == "node1", 40.0)
     server = two.server_pid(two.lab.machine(1))
@@ -165,7 +167,7 @@ def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -
     two.lab.power_off(away)
     two.wait_until("the one with the disk goes on alone", lambda: two.serving_node() == owner, 40.0)
     two.wait_until("the other is missed", lambda: up(two) == {owner})
-    two.lab.power_on(away, PROGRAM)
+    two.lab.power_on(away, CLI_ARGV)
     two.wait_until("both are up", lambda: up(two) == {"node1", "node2"}, 40.0)
     for node in (1, 2):
         two.lab.set_storage(node, available=False)
@@ -194,7 +196,7 @@ def freezing(two: Scenario, tmp_path: Path) -> Iterator[Callable[[str], str]]:
     execute("losetup", "--detach", device)  # the device is released with its last mount
     try:
         for node in (1, 2):
-            words = ("mount", device, SHARED_POINT)
+            words = ("mount", device, SHARED_MOUNT_POINT)
             done = backends.run(two.lab.backend, two.lab.machine(node), words, timeout_s=10.0, capture=True)
             assert done.returncode == 0, done.stderr
         two.wait_until("all three vote", lambda: two.has_voters_up(3), 30.0)

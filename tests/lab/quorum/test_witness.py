@@ -19,7 +19,7 @@ from real_nodes.witness_hosts import Witness
 
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import NICE
 
@@ -98,10 +98,10 @@ def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witn
     lab.power_off(1)
     witness.stop()
     witness.start()  # no node can say if its disk is new
-    lab.power_on(2, PROGRAM)  # node2 has old data, and reaches only the witness
+    lab.power_on(2, CLI_ARGV)  # node2 has old data, and reaches only the witness
     until("node2 forms", lambda: voters(lab, 2) == ["node2", "witness host"], TIMEOUT_S)
     check_nothing_lost({"written-while-away"} - group_names(shown(lab, "group", "list", on=2)))
-    lab.power_on(1, PROGRAM)
+    lab.power_on(1, CLI_ARGV)
     until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     quorate_output(lab, 1, "group", "delete", "written-while-away")
 
@@ -110,7 +110,7 @@ def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witn
 @pytest.mark.root
 def test_loss_of_the_idle_node_restarts_nothing_on_the_other(lab: Lab, witness: Witness) -> None:
     check_survivor_keeps_its_program(lab, 1, lambda: lab.power_off(2))
-    lab.power_on(2, PROGRAM)
+    lab.power_on(2, CLI_ARGV)
     until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
 
 

@@ -19,9 +19,9 @@ from user_folders import Directories
 
 from quorate.lab import backends, cgroup
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.ledger import Ledger, Process
-from quorate.lab.loopback import Loopback
-from quorate.lab.plan import BLOCK_ENVIRONMENT, DIRECTORY_ENVIRONMENT, LabError, Machine
+from quorate.lab.ledger import CleanupLedger, ProcessIdentity
+from quorate.lab.loopback import LoopbackBackend
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR, LOOPBACK_PREFIX_ENV_VAR, LabError, Machine
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
 
@@ -31,7 +31,7 @@ QUORATE = (sys.executable, "-c", "from quorate.cli.main import main; main(prog_n
 @pytest.fixture
 def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     directory = tmp_path / "lab"
-    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(directory))
+    monkeypatch.setenv(LAB_DIRECTORY_ENV_VAR, str(directory))
     yield directory
     with contextlib.suppress(LabError):
         destroy_lab(directory)
@@ -43,7 +43,7 @@ def quorate(*words: str) -> subprocess.CompletedProcess[str]:
 
 def left_behind(directory: Path) -> list[str]:
     """Return everything that is left of the lab in this folder. Its processes have the folder in their environment."""
-    mark = f"{DIRECTORY_ENVIRONMENT}={directory}".encode()
+    mark = f"{LAB_DIRECTORY_ENV_VAR}={directory}".encode()
     found = [str(directory)] if directory.exists() else []
     for entry in Path("/proc").iterdir():
         with contextlib.suppress(OSError):
@@ -134,10 +134,10 @@ def test_directory_that_is_not_a_lab_is_not_deleted(directory: Path) -> None:
 def test_later_process_with_the_same_process_id_is_not_killed(tmp_path: Path) -> None:
     bystander = subprocess.Popen(["sleep", "1000"])
     try:
-        process = Process.of(bystander.pid)
-        ledger = Ledger(tmp_path / "ledger")
-        ledger.record_process("node1", Process(process.pid, process.start_ticks - 1, process.boot_id))
-        ledger.record_process("node1", Process(process.pid, process.start_ticks, "another boot"))
+        process = ProcessIdentity.from_pid(bystander.pid)
+        ledger = CleanupLedger(tmp_path / "ledger")
+        ledger.record_process("node1", ProcessIdentity(process.pid, process.start_ticks - 1, process.boot_id))
+        ledger.record_process("node1", ProcessIdentity(process.pid, process.start_ticks, "another boot"))
         assert ledger.init_process("node1") is None
         assert ledger.clean_up() == []
         assert process.alive
@@ -153,7 +153,7 @@ def test_later_process_with_the_same_process_id_is_not_killed(tmp_path: Path) ->
 def test_incomplete_line_of_the_ledger_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "ledger"
     path.write_text('{"cgroup": "/nowhere/at/all"}\n{"machine": "no')
-    assert Ledger(path).clean_up() == []
+    assert CleanupLedger(path).clean_up() == []
 
 
 def test_power_off_ends_with_an_error_if_a_process_cannot_be_killed(
@@ -161,12 +161,12 @@ def test_power_off_ends_with_an_error_if_a_process_cannot_be_killed(
 ) -> None:
     """As one that is blocked in the kernel: SIGKILL changes nothing, and it is found again and again."""
 
-    class Blocked(Loopback):
+    class Blocked(LoopbackBackend):
         @override
         def processes(self, machine: Machine) -> list[int]:
             return [ended.pid]
 
-    monkeypatch.setattr("quorate.lab.loopback.OFF_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("quorate.lab.loopback.POWER_OFF_TIMEOUT_S", 0.01)
     # It keeps its number until this test asks for its result.
     with subprocess.Popen(["true"]) as ended, pytest.raises(LabError, match=f"node1 cannot be killed: {ended.pid}"):
         Blocked(tmp_path).power_off(Machine("node1", 1, ()))
@@ -180,7 +180,7 @@ def test_unreadable_cgroup_does_not_count_as_empty(tmp_path: Path) -> None:
 
 
 def test_loopback_lab_avoids_the_addresses_of_a_running_lab(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(BLOCK_ENVIRONMENT)
+    monkeypatch.delenv(LOOPBACK_PREFIX_ENV_VAR)
     taken = Lab.create("plain", 2, "fast", namespaces=False).plan.block
     destroy_lab(directory)
     with socket.socket(type=socket.SOCK_DGRAM) as heartbeats:
@@ -222,7 +222,7 @@ def test_lab_in_a_directory_that_another_user_can_replace_is_neither_created_nor
 ) -> None:
     """The user could name his own process in the folder, and root ran commands in the namespaces of this process."""
     directory = directories.users / "lab"
-    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(directory))
+    monkeypatch.setenv(LAB_DIRECTORY_ENV_VAR, str(directory))
     with pytest.raises(LabError, match="another user can replace it"):
         Lab.create("other", 1, "fast", namespaces=True)
     assert not directory.exists()

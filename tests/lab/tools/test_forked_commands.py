@@ -12,7 +12,7 @@ from real_nodes.made_labs import on_loopback
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.commands import PROGRAM
+from quorate.lab.commands import QUORATE_ARGV
 from quorate.lab.plan import LabError
 
 
@@ -29,9 +29,9 @@ def lab() -> Iterator[Lab]:
 )
 def test_forked_command_has_the_same_output_and_status_as_a_started_one(lab: Lab, words: str, status: int) -> None:
     machine = lab.machine(1)
-    forked = backends.run(lab.backend, machine, (*PROGRAM, *words.split()), timeout_s=30.0, capture=True)
+    forked = backends.run(lab.backend, machine, (*QUORATE_ARGV, *words.split()), timeout_s=30.0, capture=True)
     started = subprocess.run(
-        [str(Path(PROGRAM[0]).with_name("quorate")), *words.split()],
+        [str(Path(QUORATE_ARGV[0]).with_name("quorate")), *words.split()],
         env=lab.backend.environment(machine),
         capture_output=True,
         text=True,
@@ -46,7 +46,7 @@ def test_command_that_exceeds_its_time_limit_is_killed(lab: Lab, tmp_path: Path)
     with socket.socket(socket.AF_UNIX) as silent:
         silent.bind(str(tmp_path / "silent"))
         silent.listen()
-        words = (*PROGRAM, "node", "list", "--endpoint", f"unix:{tmp_path}/silent")
+        words = (*QUORATE_ARGV, "node", "list", "--endpoint", f"unix:{tmp_path}/silent")
         with pytest.raises(subprocess.TimeoutExpired):
             backends.run(lab.backend, lab.machine(1), words, timeout_s=2.0, capture=True)
         connection, _ = silent.accept()
@@ -59,4 +59,4 @@ def test_command_that_exceeds_its_time_limit_is_killed(lab: Lab, tmp_path: Path)
 def test_command_on_a_machine_without_power_is_refused(lab: Lab) -> None:
     lab.power_off(1)
     with pytest.raises(LabError, match="node1 is powered off"):
-        backends.run(lab.backend, lab.machine(1), (*PROGRAM, "node", "state"), capture=True)
+        backends.run(lab.backend, lab.machine(1), (*QUORATE_ARGV, "node", "state"), capture=True)

@@ -10,7 +10,7 @@ from real_nodes.made_labs import machine_alone
 
 from quorate.cli.main import main
 from quorate.lab import backends
-from quorate.lab.plan import SHARED_POINT
+from quorate.lab.plan import SHARED_MOUNT_POINT
 
 pytestmark = pytest.mark.root
 
@@ -25,7 +25,7 @@ def test_each_failure_that_a_command_causes_is_ended_by_its_opposite() -> None:
         backend, machine = lab.backend, lab.machine(1)
 
         def has_storage() -> bool:
-            return backends.run(backend, machine, ("mountpoint", SHARED_POINT), capture=True).returncode == 0
+            return backends.run(backend, machine, ("mountpoint", SHARED_MOUNT_POINT), capture=True).returncode == 0
 
         steps: tuple[tuple[str, str, Callable[[], bool]], ...] = (
             (

@@ -14,7 +14,7 @@ from real_nodes.made_labs import sync_disk
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 from quorate.resources.postgresql.replication import stale_data
 from quorate.resources.postgresql.server import postmaster as postgresql
 from quorate.resources.redis import server as redis
@@ -67,7 +67,7 @@ CASES = {
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     directory = tmp_path_factory.mktemp("lab") / "lab"
     with pytest.MonkeyPatch.context() as environment:
-        environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
+        environment.setenv(LAB_DIRECTORY_ENV_VAR, str(directory))
         try:
             yield Lab.create("lasting", 1, "default", namespaces=True)
         finally:

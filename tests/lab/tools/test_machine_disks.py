@@ -11,7 +11,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 from quorate.lab.shared_disks import SharedDisks, disk_path
 
 pytestmark = pytest.mark.root
@@ -28,7 +28,7 @@ READ = 'for file in *; do [ -d "$file" ] || echo "$file: $(cat "$file")"; done'
 
 @pytest.fixture
 def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "lab"))
+    monkeypatch.setenv(LAB_DIRECTORY_ENV_VAR, str(tmp_path / "lab"))
     yield tmp_path / "lab"
     destroy_lab(tmp_path / "lab")
 
@@ -77,7 +77,7 @@ def test_disks_end_with_their_lab_although_a_later_lab_still_runs(
 ) -> None:
     Lab.create("first", 1, "default", namespaces=True)
     assert loop_devices(directory)
-    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "later"))
+    monkeypatch.setenv(LAB_DIRECTORY_ENV_VAR, str(tmp_path / "later"))
     later = Lab.create("later", 1, "default", namespaces=True)
     try:
         destroy_lab(directory)

@@ -16,10 +16,10 @@ from real_nodes.made_labs import seen_from_here, sync_disk
 from quorate.lab import backends, cgroup
 from quorate.lab.backends import is_stopped
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.ledger import Process
+from quorate.lab.ledger import ProcessIdentity
 from quorate.lab.outages import find_outages, find_split_brain, read_probes
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT, LabError
-from quorate.lab.probes.probing import probing
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR, LabError
+from quorate.lab.probes.probing import run_prober
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
@@ -46,7 +46,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     directory = tmp_path_factory.mktemp("lab") / "lab"
     programs = stand_ins.make(tmp_path_factory.mktemp("programs"))
     with pytest.MonkeyPatch.context() as environment:
-        environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
+        environment.setenv(LAB_DIRECTORY_ENV_VAR, str(directory))
         environment.setenv("PYTHONPATH", str(programs))
         environment.setenv("PATH", f"{programs}:{os.environ['PATH']}")
         made = Lab.create("test", 3, "fast", namespaces=True)
@@ -188,7 +188,7 @@ def test_frozen_machine_does_not_answer_until_it_is_unfrozen(lab: Lab) -> None:
 def test_power_off_kills_every_process_even_on_a_frozen_machine(lab: Lab) -> None:
     start(lab, 3, "setsid", "sh", "-c", "trap '' TERM HUP; (setsid sleep 1000 &) ; sleep 1000")
     lab.freeze(3)
-    processes = [Process.of(pid) for pid in lab.backend.processes(lab.machine(3))]
+    processes = [ProcessIdentity.from_pid(pid) for pid in lab.backend.processes(lab.machine(3))]
     lab.power_off(3)
     assert not any(process.alive for process in processes)
     assert lab.backend.processes(lab.machine(3)) == []
@@ -293,7 +293,7 @@ def test_lab_adds_no_links_and_no_mounts_to_the_host(lab: Lab) -> None:
 
 def test_prober_records_one_outage_when_a_machine_loses_power_and_returns(lab: Lab, tmp_path: Path) -> None:
     path = tmp_path / "record"
-    with probing(lab, "10.77.9.2:9000", path):
+    with run_prober(lab, "10.77.9.2:9000", path):
         wait_for_answers(path, 5)
         began_s = lab.power_off(2)
         power_on(lab, 2)

@@ -8,7 +8,15 @@ from pathlib import Path
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.lab.outages import Outage, Probe, between, find_outages, find_split_brain, longest_ms, read_probes
+from quorate.lab.outages import (
+    Outage,
+    Probe,
+    find_outages,
+    find_split_brain,
+    longest_outage_ms,
+    probes_between,
+    read_probes,
+)
 
 
 def steady(begin: int, end: int, node: str = "node1", latency: float = 1.0) -> list[Probe]:
@@ -21,13 +29,13 @@ def failing(begin: int, end: int, result: str = "limit", latency: float = 250.0)
 
 def test_healthy_service_has_no_outage() -> None:
     assert find_outages(steady(0, 1000)) == []
-    assert longest_ms(steady(0, 1000)) == 0
+    assert longest_outage_ms(steady(0, 1000)) == 0
 
 
 def test_outage_lasts_from_the_last_good_probe_sent_to_the_next_good_answer() -> None:
     record = steady(0, 100) + failing(100, 900) + steady(900, 1000, "node2", latency=2.0)
     assert find_outages(record) == [Outage(90, 902, 812, 10, 80, "node1", "node2")]
-    assert longest_ms(record) == 812
+    assert longest_outage_ms(record) == 812
 
 
 def test_outages_do_not_depend_on_the_order_of_the_probes() -> None:
@@ -100,7 +108,7 @@ def test_answers_of_two_nodes_that_overlap_at_a_hand_over_are_double_service() -
 
 
 def test_between_returns_the_probes_of_a_period_with_both_ends() -> None:
-    assert [probe.sent_ms for probe in between(steady(0, 100), 20, 40)] == [20, 30, 40]
+    assert [probe.sent_ms for probe in probes_between(steady(0, 100), 20, 40)] == [20, 30, 40]
 
 
 def test_record_is_read_in_order_of_time_without_an_incomplete_last_line(tmp_path: Path) -> None:

@@ -15,13 +15,13 @@ from real_nodes.made_labs import lab_directory, on_loopback
 
 from quorate.cli.commands.failover_tests.lab import lab
 from quorate.lab import qemu
-from quorate.lab.plan import CONTROL_NETWORK, Hardware, LabError, Plan, parse_networks
+from quorate.lab.plan import CONTROL_NETWORK, LabError, LabPlan, VirtualMachineSettings, parse_networks
 
-EMULATED = Hardware(disks_mib=[16], slow=6, is_emulated=True)
-PLAN = Plan("test", 2, "wide", "word", namespaces=True, systemd=True, hardware=EMULATED)
+EMULATED = VirtualMachineSettings(disks_mib=[16], slow=6, is_emulated=True)
+PLAN = LabPlan("test", 2, "wide", "word", namespaces=True, systemd=True, hardware=EMULATED)
 
 
-def _command(directory: Path, hardware: Hardware = EMULATED, now_s: float = 0.0) -> str:
+def _command(directory: Path, hardware: VirtualMachineSettings = EMULATED, now_s: float = 0.0) -> str:
     return " ".join(qemu.command(directory, PLAN.machine("1"), hardware, (), now_s))
 
 
@@ -35,7 +35,7 @@ def own() -> Iterator[Path]:
 
 def test_next_command_finds_the_same_hardware(tmp_path: Path) -> None:
     PLAN.write(tmp_path)
-    assert Plan.read(tmp_path) == PLAN
+    assert LabPlan.read(tmp_path) == PLAN
     assert PLAN.slow == 6
 
 
@@ -52,14 +52,14 @@ def test_emulated_machine_boots_with_the_slow_date_and_the_skipped_time(tmp_path
 
 
 def test_machine_with_kvm_keeps_its_clocks(tmp_path: Path) -> None:
-    command = _command(tmp_path, Hardware(slow=1))
+    command = _command(tmp_path, VirtualMachineSettings(slow=1))
     assert ("-accel kvm" in command, "LD_PRELOAD" in command, "notsc" in command) == (True, False, False)
 
 
 def test_disk_that_has_failed_still_fails_after_a_boot(own: Path) -> None:
-    qemu.set_failing(own, "data1", failing=True, running=False)
+    qemu.set_disk_failing(own, "data1", failing=True, running=False)
     assert "node-name=data1,file=data1-failing" in _command(own.parent)
-    qemu.set_failing(own, "data1", failing=False, running=False)
+    qemu.set_disk_failing(own, "data1", failing=False, running=False)
     assert "node-name=data1,file=data1-file" in _command(own.parent)
 
 
@@ -76,7 +76,7 @@ def test_answer_of_qemu_is_found_between_its_events(own: Path) -> None:
         assert qemu.qmp_command(own, "query-status") == {"running": False}
         thread.join()
     with pytest.raises(LabError, match=r"blockdev-reopen failed on node1: .*refused"):
-        qemu.set_failing(own, "data1", failing=True, running=True)
+        qemu.set_disk_failing(own, "data1", failing=True, running=True)
 
 
 @pytest.mark.parametrize("words", ["disk 1 data1 fail", "cut 1 --delay 50"])
@@ -87,9 +87,9 @@ def test_faults_of_virtual_machines_are_refused_in_other_labs(words: str) -> Non
 
 def test_virtual_machines_need_namespaces_and_have_no_shared_directory() -> None:
     with pytest.raises(LabError, match="has no virtual machines"):
-        Plan("test", 2, "wide", "word", namespaces=False, hardware=EMULATED)
+        LabPlan("test", 2, "wide", "word", namespaces=False, hardware=EMULATED)
     with pytest.raises(LabError, match="has no shared directory"):
-        Plan("test", 2, "wide", "word", namespaces=True, quorum="share", hardware=EMULATED)
+        LabPlan("test", 2, "wide", "word", namespaces=True, quorum="share", hardware=EMULATED)
 
 
 def test_checker_finds_a_run_that_goes_on_after_the_next_one_has_begun() -> None:

@@ -85,14 +85,14 @@ def test_delay_and_loss_stop_no_group_and_no_move(machines: Machines, beacons: B
     first, second = beacons.add("first", 1), beacons.add("second", 2)
     cables = (CLUSTER_NETWORKS[0], STORAGE_NETWORKS[0])
     for machine in machines.lab.plan.node_machines:
-        machines.lab.virtual.delay(machine, cables, 40, 5)
+        machines.lab.vm_backend.delay(machine, cables, 40, 5)
     assert float(machines.run(1, "ping -c 1 -w 10 10.77.2.2").split("time=")[1].split()[0]) >= 80
     beacons.keeps_running(first, 4 * WIDE_TIMINGS.takeover_bound_s)
     machines.quorate("group", "move", "first", "--to", "node2", "--wait")
     beacons.until_on("first", 2)
     beacons.keeps_running(second, 0)
     for machine in machines.lab.plan.node_machines:
-        machines.lab.virtual.delay(machine, cables, 0, 0)
+        machines.lab.vm_backend.delay(machine, cables, 0, 0)
 
 
 def _pull_all(machines: Machines, numbers: tuple[int, ...], *, up: bool) -> None:

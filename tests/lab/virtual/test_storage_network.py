@@ -21,7 +21,7 @@ from promises import check_nothing_lost, check_one_owner
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, TIMEOUT_S, WATCHDOG, Machines, virtual_machines
 from servers.redfish import running_controller
 
-from quorate.lab.plan import CLIENT, CONTROL_NETWORK
+from quorate.lab.plan import CLIENT_MACHINE_NAME, CONTROL_NETWORK
 
 pytestmark = ON_VIRTUAL_MACHINES
 
@@ -278,7 +278,7 @@ def test_group_moves_after_a_power_loss_and_the_boot_activates_no_volume(machine
 
 def listen_on_client(machines: Machines) -> socket.socket:
     """Return a socket in the network that is never cut."""
-    client = machines.lab.machine(CLIENT)
+    client = machines.lab.machine(CLIENT_MACHINE_NAME)
     script = f"""from socket import *
 listener = create_server(("{CONTROL_NETWORK.address(client.host)}", 0))
 send_fds(socket(fileno=0), [b"."], [listener.fileno()])"""

@@ -40,18 +40,18 @@ def test_machines_and_the_test_skip_the_same_idle_time(machines: Machines) -> No
     machines.run(1, "sleep 10")
     durations = [clock() - begin for clock, begin in zip(clocks[::-1], begins[::-1], strict=True)]
     assert all(inner <= outer + UPTIME_STEP_S for inner, outer in pairwise([10, *durations])), durations
-    assert machines.slow == 1 or qemu.skipped_s(machines.lab.directory)
+    assert machines.slow == 1 or qemu.skipped_idle_time_s(machines.lab.directory)
 
 
 def test_cut_delay_and_loss_concern_only_the_chosen_network(machines: Machines) -> None:
     lab, second = machines.lab, machines.lab.machine(2)
     lab.partition(1, 2, networks=("san1",))
-    lab.virtual.delay(second, second.networks[:1], 0, 100)
-    lab.virtual.delay(second, second.networks[1:2], 200, 0)
+    lab.vm_backend.delay(second, second.networks[:1], 0, 100)
+    lab.vm_backend.delay(second, second.networks[1:2], 200, 0)
     assert [_reaches(machines, f"10.77.{network}.2") for network in (1, 2, 5, 6)] == [False, True, False, True]
     assert float(machines.run(1, "ping -c 1 10.77.2.2").split("time=")[1].split()[0]) >= 200
     lab.heal()
-    lab.virtual.delay(second, second.networks[:2], 0, 0)
+    lab.vm_backend.delay(second, second.networks[:2], 0, 0)
     machines.until("all networks work", lambda: all(_reaches(machines, f"10.77.{network}.2") for network in (1, 5)))
 
 

@@ -16,7 +16,7 @@ from typing import Any, Final, Self
 
 NFS_VERSION: Final = 4
 CONNECTION_TIMEOUT_S: Final = 0.1
-NO_RESPONSE_CODES: Final = (-errno.EIO, -errno.EINTR)
+CONNECTION_ERROR_CODES: Final = (-errno.EIO, -errno.EINTR)
 """The return codes of a call whose connection was lost or timed out."""
 
 
@@ -85,7 +85,7 @@ class NfsFile:
     def _call(self, name: str, *arguments: object) -> int:
         result: int = getattr(self._library, f"nfs_{name}")(self._context, *arguments)
         if result < 0:
-            self._has_responded = result not in NO_RESPONSE_CODES
+            self._has_responded = result not in CONNECTION_ERROR_CODES
             message = self._library.nfs_get_error(self._context) or b""
             raise OSError(-result, f"{name}: {message.decode(errors='replace')}")
         return result

@@ -21,8 +21,8 @@ from typing import Final
 from quorate.lab.probes.nfs_file import NfsFile
 from quorate.runtime.clock import boot_time_s
 
-INTERVAL_S: Final = 0.05
-TIMEOUT_S: Final = 0.5
+WRITE_INTERVAL_S: Final = 0.05
+NFS_TIMEOUT_S: Final = 0.5
 LINE_FORMAT: Final = "{:9d}\n"
 
 
@@ -42,10 +42,12 @@ def main(arguments: list[str]) -> None:
     file: NfsFile | None = None
     confirmed = 0
     with given.record.open("a", buffering=1) as record:
-        while not stopped.wait(INTERVAL_S):
+        while not stopped.wait(WRITE_INTERVAL_S):
             began_s, result = boot_time_s(), "ok"
             try:
-                file = file or NfsFile(host, int(port), str(given.file.parent), given.file.name, timeout_s=TIMEOUT_S)
+                file = file or NfsFile(
+                    host, int(port), str(given.file.parent), given.file.name, timeout_s=NFS_TIMEOUT_S
+                )
                 line = LINE_FORMAT.format(confirmed).encode()
                 file.write(confirmed * len(line), line)
                 confirmed += 1

@@ -42,7 +42,7 @@ _RESET_ON_CLOSE: Final = struct.pack("ii", 1, 0)
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class ProberSettings:
     """The prober's options: target, interval, probe timeout, record file and protocol."""
 
     host: str
@@ -64,7 +64,7 @@ class _Probe:
 class Prober:
     """Probes one target until a signal arrives."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: ProberSettings) -> None:
         self._settings = settings
         found = socket.getaddrinfo(settings.host, settings.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
         self._family, self._address = found[0][0], found[0][4]
@@ -177,7 +177,7 @@ def main(arguments: list[str]) -> None:
         parser.error("--every-ms must be more than 0 and at most --limit-ms")
     host = host.strip("[]")
     protocol = postgresql_probe(given.query) if given.query else http_probe(host)
-    settings = Settings(host, int(port), given.every_ms / 1000, given.limit_ms / 1000, given.record, protocol)
+    settings = ProberSettings(host, int(port), given.every_ms / 1000, given.limit_ms / 1000, given.record, protocol)
     Prober(settings).run()
 
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT, LabError
+from quorate.lab.plan import CLIENT_MACHINE_NAME, LabError
 from quorate.runtime.own_programs import python_module
 
 START_TIMEOUT_S: Final = 10.0
@@ -25,7 +25,7 @@ EXIT_TIMEOUT_S: Final = 10.0
 
 
 @contextmanager
-def probing(
+def run_prober(
     lab: Lab, target: str, path: Path, options: Sequence[str] = (), program: str = "quorate.lab.probes.prober"
 ) -> Iterator[None]:
     """Probe the target during the `with` block. `options` are extra options for the prober.
@@ -34,7 +34,7 @@ def probing(
     """
     argv = python_module(program, "--target", target, "--record", str(path), *options)
     # Without namespaces there is no client machine, and all nodes share one network.
-    machine = lab.machine(CLIENT) if lab.plan.namespaces else lab.plan.node_machines[0]
+    machine = lab.machine(CLIENT_MACHINE_NAME) if lab.plan.namespaces else lab.plan.node_machines[0]
     environment = (
         {**lab.backend.environment(machine)} if lab.plan.namespaces else None
     )  # without a node's marker, so that the prober survives when nodes are killed

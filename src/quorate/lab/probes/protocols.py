@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-MAX_NODE_CHARACTERS: Final = 64
+MAX_NODE_NAME_LENGTH: Final = 64
 
 ProbeResult = tuple[str, str]
 """A probe's result, and the name of the node that responded."""
@@ -80,4 +80,4 @@ def parse_query_response(response: bytes, ended: bool) -> ProbeResult | None:
 
 def _first_word(text: bytes) -> str:
     words = text.decode(errors="replace").split(maxsplit=1)
-    return words[0][:MAX_NODE_CHARACTERS] if words else ""
+    return words[0][:MAX_NODE_NAME_LENGTH] if words else ""

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from quorate.files.mounts import all_mounts
 
-OWN_PROCESSES: Final = ("quorate.adapters.process.helper", "quorate-sandbox")
+HELPER_PROCESS_PATTERNS: Final = ("quorate.adapters.process.helper", "quorate-sandbox")
 """Command line fragments of Quorate's helper processes, which are not counted as part of a resource."""
 PROGRAM_TIMEOUT_S: Final = 10.0
 
@@ -45,7 +45,7 @@ def _processes() -> Iterator[MachineItem]:
             state = (directory / "stat").read_text().rpartition(")")[2].split()[0]
         except OSError:
             continue  # the process has already exited
-        if cmdline and state != "Z" and not any(own in cmdline for own in OWN_PROCESSES):
+        if cmdline and state != "Z" and not any(own in cmdline for own in HELPER_PROCESS_PATTERNS):
             yield MachineItem("process", cmdline, int(directory.name))
 
 

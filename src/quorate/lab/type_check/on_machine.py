@@ -12,9 +12,9 @@ from typing import Final
 
 from quorate.lab.backends import base_environment
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
 from quorate.lab.privileges import can_use_namespaces
-from quorate.lab.type_check.trial import TrialEvent, TrialRequest
+from quorate.lab.type_check.trial import ConformanceTestEvent, ConformanceTestRequest
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, complete_properties
@@ -43,13 +43,13 @@ def check_on_machine(
         target = manifest.name
         if file is not None:
             shutil.copyfile(file, lab.directory / SHARED_DIRECTORY / file.name)
-            target = f"{SHARED_POINT}/{file.name}"
-        return tuple(run_trial_on(lab, target, properties, say))
+            target = f"{SHARED_MOUNT_POINT}/{file.name}"
+        return tuple(run_conformance_test_on(lab, target, properties, say))
     finally:
         destroy_lab(lab.directory)
 
 
-def run_trial_on(
+def run_conformance_test_on(
     lab: Lab, target: str, properties: Mapping[str, PropertyValue], say: Callable[[str], None]
 ) -> Iterator[TypeCheck]:
     """Run the conformance test of a resource type on the lab's first machine, and yield each result.
@@ -65,10 +65,10 @@ def run_trial_on(
     ) as process:
         assert process.stdin is not None
         assert process.stdout is not None
-        process.stdin.write(encode(TrialRequest(properties=dict(properties))))
+        process.stdin.write(encode(ConformanceTestRequest(properties=dict(properties))))
         process.stdin.close()
         while line := _next_line(process):
-            event = decode(line, TrialEvent)
+            event = decode(line, ConformanceTestEvent)
             rule = event.begins
             if event.result is not None:
                 yield event.result

@@ -21,7 +21,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LabError
 from quorate.lab.privileges import can_use_namespaces
-from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
+from quorate.lab.scenario import CLI_ARGV, Scenario, prepend_venv_to_path
 from quorate.model.base import LocalValue, decode, encode
 from quorate.model.problems import quoted
 from quorate.model.resources.resource_type import Manifest
@@ -30,19 +30,19 @@ from quorate.schema.explanations import GroupExplanation
 from quorate.schema.objects import GroupView
 from quorate.schema.resource_types import TypeCheck
 
-GROUP: Final = "checked"
-ADDRESS: Final = "10.77.9.120"
-WRITERS: Final = 4
+TEST_GROUP_NAME: Final = "checked"
+TEST_VIRTUAL_IP: Final = "10.77.9.120"
+WRITER_THREADS: Final = 4
 WRITE_TIMEOUT_S: Final = 10
 READY_TIMEOUT_S: Final = 120.0
 """Timeout until clients can write again, or until all replicas are in sync."""
-REACTION_S: Final = 5.0
+TYPICAL_FAILOVER_S: Final = 5.0
 """The typical time for a cluster to react to the loss of a node."""
-CATCH_UP_S: Final = 1.5
+TYPICAL_CATCH_UP_S: Final = 1.5
 """The typical time for a small replica to catch up with the primary."""
-MIN_WRITES: Final = 20
+MIN_WRITES_AFTER_FAILURE: Final = 20
 """How many writes must be acknowledged after a failure."""
-FIRST_ATTEMPTS: Final = 3
+MAX_FIRST_WRITE_ATTEMPTS: Final = 3
 """Maximum attempts for the first write, before any failure is injected."""
 FIRST_READ_TIMEOUT_S: Final = 2.0
 
@@ -59,7 +59,7 @@ class ClientCommands(LocalValue, kw_only=True):
     """Prints all numbers that were written."""
 
 
-class Clients:
+class WriteLoad:
     """Clients that write consecutive numbers during a `with` block, and record which were acknowledged."""
 
     def __init__(self, lab: Lab, commands: ClientCommands, address: str) -> None:
@@ -68,7 +68,7 @@ class Clients:
         self._numbers = itertools.count(1)
         self._changed = threading.Condition()
         self._over = threading.Event()
-        self._threads = [threading.Thread(target=self._write) for _ in range(WRITERS)]
+        self._threads = [threading.Thread(target=self._write) for _ in range(WRITER_THREADS)]
 
     def __enter__(self) -> Self:
         for thread in self._threads:
@@ -110,7 +110,7 @@ class Clients:
 
     def _write_one(self) -> int:
         problem = ""
-        for number in itertools.islice(self._numbers, FIRST_ATTEMPTS):
+        for number in itertools.islice(self._numbers, MAX_FIRST_WRITE_ATTEMPTS):
             done = self._run(f"NUMBER={number}", "timeout", str(WRITE_TIMEOUT_S), "sh", "-c", self._commands.write)
             if done.returncode == 0:
                 return number
@@ -136,10 +136,10 @@ class Clients:
     def can_write(self) -> bool:
         """Wait until more writes are acknowledged. Return False on timeout."""
         with self._changed:
-            wanted = len(self.acknowledged) + MIN_WRITES
+            wanted = len(self.acknowledged) + MIN_WRITES_AFTER_FAILURE
             return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, READY_TIMEOUT_S)
 
-    def lost(self) -> set[int]:
+    def lost_writes(self) -> set[int]:
         """Return the acknowledged numbers that the current primary lacks. Raises LabError."""
         with self._changed:
             acknowledged = set(self.acknowledged)
@@ -207,7 +207,7 @@ class FaultInjector:
         owner = self._owner()
         self._lab.power_off(owner)
         yield
-        self._lab.power_on(owner, PROGRAM)
+        self._lab.power_on(owner, CLI_ARGV)
 
     @contextlib.contextmanager
     def _partition(self) -> Iterator[None]:
@@ -234,17 +234,17 @@ class FaultInjector:
         replica = self._others(self._owner())[0]
         self._lab.power_off(replica)
         yield
-        self._lab.power_on(replica, PROGRAM)
+        self._lab.power_on(replica, CLI_ARGV)
 
     @contextlib.contextmanager
     def _loss_of_two(self) -> Iterator[None]:
         lost = self._others("")[1:]
         self._lab.power_off(lost[0])
-        time.sleep(self._choose.uniform(0.0, REACTION_S))  # before, during or after the cluster's reaction
+        time.sleep(self._choose.uniform(0.0, TYPICAL_FAILOVER_S))  # before, during or after the cluster's reaction
         self._lab.power_off(lost[1])
         self._choose.shuffle(lost)
         for name in lost:
-            self._lab.power_on(name, PROGRAM)
+            self._lab.power_on(name, CLI_ARGV)
         yield
 
     @contextlib.contextmanager
@@ -253,13 +253,13 @@ class FaultInjector:
         self._lab.power_off(previous)
         self._scenario.wait_until("another node has the group", lambda: self._owner() != previous, READY_TIMEOUT_S)
         current = self._owner()
-        self._lab.power_on(previous, PROGRAM)
+        self._lab.power_on(previous, CLI_ARGV)
         self._scenario.wait_until(
             "the previous primary is back", lambda: self._is_up(previous), READY_TIMEOUT_S, eager=True
         )
-        time.sleep(self._choose.uniform(0.0, CATCH_UP_S))
+        time.sleep(self._choose.uniform(0.0, TYPICAL_CATCH_UP_S))
         self._lab.power_off(current)
-        self._lab.power_on(current, PROGRAM)
+        self._lab.power_on(current, CLI_ARGV)
         yield
 
     @contextlib.contextmanager
@@ -269,7 +269,7 @@ class FaultInjector:
         for name in nodes:
             self._lab.power_off(name)
         for name in nodes:
-            self._lab.power_on(name, PROGRAM)
+            self._lab.power_on(name, CLI_ARGV)
         yield
 
     def _is_up(self, node: str) -> bool:
@@ -292,7 +292,7 @@ def check_replicas(
     """
     if not can_use_namespaces():
         raise LabError("check_needs_root", type=manifest.name)
-    prefer_own_programs()
+    prepend_venv_to_path()
     say("starting three nodes")
     lab = Lab.create(f"type-{secrets.token_hex(3)}", 3, "default", namespaces=True, console=False)
     try:
@@ -303,11 +303,11 @@ def check_replicas(
             argv = shell_command(_INSTALL, str(file), f"/etc/quorate/types/{manifest.name}.py")
             backends.run(lab.backend, machine, argv, capture=True).check_returncode()
         create_group(scenario, manifest, options)
-        clients = Clients(lab, commands, ADDRESS)
+        clients = WriteLoad(lab, commands, TEST_VIRTUAL_IP)
         say("trying the commands of the clients")
         clients.try_commands()
         with clients:
-            trial = FaultInjector(scenario, GROUP, random.Random(seed))
+            trial = FaultInjector(scenario, TEST_GROUP_NAME, random.Random(seed))
             return inject_failures(trial, clients, rounds, say, may_lose=not manifest.keeps_acknowledged_changes)
     finally:
         destroy_lab(lab.directory)
@@ -315,18 +315,20 @@ def check_replicas(
 
 def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str]) -> None:
     """Create the group with its virtual IP and the replicas, and bring it online. Raises LabError."""
-    address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
+    address = ("--type", "IP Address", "--set", f"address={TEST_VIRTUAL_IP}", "--set", "prefix_length=24")
     # After a full stop, the group must not wait for a node that the test has powered off (decision 0083).
     scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
-    scenario.cli(1, "group", "create", GROUP)
-    scenario.cli(1, "resource", "create", "address", "--group", GROUP, *address)
+    scenario.cli(1, "group", "create", TEST_GROUP_NAME)
+    scenario.cli(1, "resource", "create", "address", "--group", TEST_GROUP_NAME, *address)
     loss = () if manifest.keeps_acknowledged_changes else ("--acceptable-loss", "any")
-    scenario.cli(1, "resource", "create", "replicas", "--group", GROUP, "--type", manifest.name, *loss, *options)
-    scenario.cli(1, "group", "start", GROUP, "--wait", "--timeout", "50")  # reports why before it is killed
+    scenario.cli(
+        1, "resource", "create", "replicas", "--group", TEST_GROUP_NAME, "--type", manifest.name, *loss, *options
+    )
+    scenario.cli(1, "group", "start", TEST_GROUP_NAME, "--wait", "--timeout", "50")  # reports why before it is killed
 
 
 def inject_failures(
-    trial: FaultInjector, clients: Clients, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
+    trial: FaultInjector, clients: WriteLoad, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
 ) -> tuple[TypeCheck, ...]:
     """Inject up to `rounds` failures while clients write, and stop at the first failed check.
 
@@ -337,8 +339,8 @@ def inject_failures(
     for number, (kind, failure) in enumerate(itertools.islice(kinds, rounds), start=1):
         say(f"{number} of {rounds}: {kind}")
         try:
-            fault = _outage(trial, failure, clients)
-            loss = "" if fault else _loss(clients)
+            fault = _inject_and_check(trial, failure, clients)
+            loss = "" if fault else _describe_lost_writes(clients)
         except LabError as problem:
             fault, loss = str(problem), ""
         result = TypeCheck(rule=f"nothing is lost if {kind}", fault=fault or loss, advice=may_lose and bool(loss))
@@ -349,8 +351,8 @@ def inject_failures(
     return tuple(results.values())
 
 
-def _outage(
-    trial: FaultInjector, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: Clients
+def _inject_and_check(
+    trial: FaultInjector, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: WriteLoad
 ) -> str:
     """Inject one failure. Return "" if clients can write afterwards, or else the reason. Raises LabError."""
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
@@ -360,9 +362,9 @@ def _outage(
     return ""
 
 
-def _loss(clients: Clients) -> str:
+def _describe_lost_writes(clients: WriteLoad) -> str:
     """Describe the acknowledged writes lost since the last call, or return "". Raises LabError."""
-    if lost := clients.lost():
+    if lost := clients.lost_writes():
         words = f"{len(lost)} of {len(clients.acknowledged)} acknowledged changes are missing, for example {min(lost)}"
         clients.forget(lost)
         return words

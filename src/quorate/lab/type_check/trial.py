@@ -2,7 +2,7 @@
 
     python -m quorate.lab.type_check.trial TYPE|FILE
 
-`on_machine` starts this program there. It reads a `TrialRequest` from standard input, and prints a `TrialEvent` line
+`on_machine` starts this program there. It reads a `ConformanceTestRequest` from standard input, and prints a `ConformanceTestEvent` line
 when the check of a rule starts or ends. It calls the type's methods directly, with the same facilities as a resource
 host, so it can interrupt the type at any moment.
 """
@@ -40,27 +40,37 @@ from quorate.sdk.testing import Blocked, end_if_blocked
 
 CALL_TIMEOUT_S: Final = 60.0
 """Timeout for one method call."""
-UNWIND_TIMEOUT_S: Final = 10.0
+CANCELLATION_TIMEOUT_S: Final = 10.0
 """How long to wait for a cancelled start. A resource host also calls `terminate` if a cancelled start continues."""
-EFFECT_TIMEOUT_S: Final = 2.0
+SETTLE_TIMEOUT_S: Final = 2.0
 """Timeout for a program's exit to be reported, or for the kernel to remove something."""
-INTERRUPTIONS: Final = (0.0, 0.3, 0.7)
+START_INTERRUPTION_POINTS: Final = (0.0, 0.3, 0.7)
 """The points at which a start is interrupted, as fractions of its normal duration."""
 MAX_INVALID_VALUES: Final = 8
 """Maximum number of properties that get an invalid value."""
 
-SHARED_DIRECTORIES: Final = ("/home", "/mnt", "/opt", "/root", "/srv", "/usr", "/var/cache", "/var/spool", "/var/www")
+OVERLAID_HOST_DIRECTORIES: Final = (
+    "/home",
+    "/mnt",
+    "/opt",
+    "/root",
+    "/srv",
+    "/usr",
+    "/var/cache",
+    "/var/spool",
+    "/var/www",
+)
 """Host directories that a machine without its own disk would modify."""
 UNKNOWN_HANDLE_REMEDY: Final = 'add "unknown" to handle_kinds. Then the group starts elsewhere only after proof'
 
 
-class TrialRequest(Value, frozen=True, kw_only=True):
+class ConformanceTestRequest(Value, frozen=True, kw_only=True):
     """The properties of the resource under test."""
 
     properties: dict[str, PropertyValue]
 
 
-class TrialEvent(Value, frozen=True, kw_only=True):
+class ConformanceTestEvent(Value, frozen=True, kw_only=True):
     """A progress message of the conformance test: a check has started, or has a result."""
 
     begins: str = ""
@@ -79,7 +89,7 @@ class NotApplicable(Exception):
     """Raised to skip a conformance check that does not apply to the resource type."""
 
 
-class Trial:
+class ConformanceTest:
     """The conformance test of one resource type. Each rule is a method that raises `RuleViolation`."""
 
     def __init__(self, kind: type[ResourceType], properties: Mapping[str, PropertyValue], launcher: Launcher) -> None:
@@ -99,12 +109,12 @@ class Trial:
 
     async def check_start_and_stop(self) -> None:
         """The resource starts, is healthy, and stops without a trace."""
-        resource = await self._new()
+        resource = await self._new_instance()
         if found := await self._call(resource, "probe"):
             raise RuleViolation(
                 f"probe found something before the start: {found}", "let probe look only at this resource"
             )
-        await self._require_nothing("after open and probe", "let open and probe start nothing")
+        await self._require_no_leftovers("after open and probe", "let open and probe start nothing")
         if await self._is_alive(resource):
             raise RuleViolation("is_alive returned True before the start", "let is_alive look only at this resource")
         began_s = time.monotonic()
@@ -113,11 +123,11 @@ class Trial:
         await self._call(resource, "offline")
         if await self._is_alive(resource):
             raise RuleViolation("is_alive returned True after offline", "let is_alive look only at this resource")
-        await self._require_nothing("after offline", "let offline remove everything that online creates")
+        await self._require_no_leftovers("after offline", "let offline remove everything that online creates")
 
     async def check_idempotence(self) -> None:
         """A second start or stop changes nothing, and the resource can start again after a stop."""
-        resource = await self._new()
+        resource = await self._new_instance()
         await self._come_online(resource)
         await self._come_online(resource)
         await self._call(resource, "offline")
@@ -125,7 +135,7 @@ class Trial:
         await self._come_online(resource)
         await self._call(resource, "terminate")
         await self._call(resource, "terminate")
-        await self._require_nothing("after terminate", "let terminate remove everything that online creates")
+        await self._require_no_leftovers("after terminate", "let terminate remove everything that online creates")
 
     async def check_exit_detection(self) -> None:
         """The exit of the program is detected."""
@@ -157,8 +167,8 @@ class Trial:
 
     async def check_interrupted_start(self) -> None:
         """The resource starts again if everything was killed during its start."""
-        for part in INTERRUPTIONS:
-            interrupted = await self._new()
+        for part in START_INTERRUPTION_POINTS:
+            interrupted = await self._new_instance()
             starting = start_task(interrupted.online(), "online", raises=Exception)
             await asyncio.sleep(part * self._start_s)
             # Unlike in a killed host, the start still runs and may be removing the same things. The second kill must
@@ -166,26 +176,26 @@ class Trial:
             with contextlib.suppress(OSError, KeyError):
                 await self._kill_all()
             starting.cancel()
-            await asyncio.wait((starting,), timeout=UNWIND_TIMEOUT_S)
+            await asyncio.wait((starting,), timeout=CANCELLATION_TIMEOUT_S)
             if starting.done() and not starting.cancelled():
                 starting.exception()  # any error is allowed here
             await self._kill_all()
-            resource = await self._new()
+            resource = await self._new_instance()
             await self._call(resource, "terminate")
             await self._come_online(resource)
             await self._call(resource, "offline")
-        await self._require_nothing(
+        await self._require_no_leftovers(
             "after an interrupted start", "let online and terminate remove what a crash has left"
         )
 
     async def check_declared_handles(self) -> None:
         """The manifest declares everything that outlives the node."""
-        await self._come_online(await self._new())
+        await self._come_online(await self._new_instance())
         await self._kill_all()
-        left = await self._left()
+        left = await self._find_leftovers()
         outside = [part for part in left if part.kind == "process"]
         self._leftovers = [part for part in left if part.kind != "process"]
-        await self._call(await self._new(), "terminate")
+        await self._call(await self._new_instance(), "terminate")
         if outside:
             raise RuleViolation(
                 f"a program outlived the resource host: {_describe(outside)}", "start it with context.processes"
@@ -194,7 +204,7 @@ class Trial:
             raise RuleViolation(
                 f"the end of all programs left this behind: {_describe(self._leftovers)}", UNKNOWN_HANDLE_REMEDY
             )
-        await self._require_nothing(
+        await self._require_no_leftovers(
             "after a crash and terminate of a new instance",
             "a new instance has no variables of the previous one: let terminate look for what is left",
         )
@@ -203,7 +213,7 @@ class Trial:
         """Without a lease, the resource does not start."""
         if KERNEL_ENFORCED_KINDS.isdisjoint(self._kind.manifest.handle_kinds):
             raise NotApplicable
-        resource = await self._new()
+        resource = await self._new_instance()
         assert self._context is not None
         self._context.has_lease = False
         try:
@@ -212,11 +222,11 @@ class Trial:
             await self._call(resource, "terminate")
         else:
             # Some resources, like scheduled jobs, start their programs later. They work with nothing on the machine.
-            if await self._left() or not await self._is_alive(resource):
+            if await self._find_leftovers() or not await self._is_alive(resource):
                 remedy = "start programs with context.processes, and do not catch its errors"
                 raise RuleViolation("online succeeded although the node had no lease", remedy)
             await self._call(resource, "terminate")
-        await self._require_nothing("after a start without a lease", "start programs with context.processes")
+        await self._require_no_leftovers("after a start without a lease", "start programs with context.processes")
 
     async def check_required_proof(self) -> None:
         """The type does not demand more proof than necessary."""
@@ -234,7 +244,7 @@ class Trial:
                 properties = complete_properties(self._kind.manifest, {**self._given, definition.name: wrong})
             except Refused:
                 continue
-            resource = await self._new(properties)
+            resource = await self._new_instance(properties)
             try:
                 async with asyncio.timeout(CALL_TIMEOUT_S):
                     await resource.online()
@@ -244,7 +254,7 @@ class Trial:
                 what = f"{definition.name}={wrong}: online raised {problem!r}"
                 raise RuleViolation(what, "raise CannotComeOnlineHere or ResourceFailed with a sentence") from problem
             await self._call(resource, "terminate")
-            await self._require_nothing(
+            await self._require_no_leftovers(
                 f"after a start with {definition.name}={wrong}", "let terminate remove everything"
             )
 
@@ -257,11 +267,11 @@ class Trial:
     async def clean_up(self) -> None:
         """Remove whatever a failed rule left behind, so that the next check starts from a clean state."""
         with contextlib.suppress(Exception):
-            await self._call(await self._new(), "terminate")
+            await self._call(await self._new_instance(), "terminate")
         await self._kill_all()
         _signal([part.pid for part in take_snapshot() - self._before], signal.SIGKILL)
 
-    async def _new(self, properties: Mapping[str, PropertyValue] | None = None) -> ResourceType:
+    async def _new_instance(self, properties: Mapping[str, PropertyValue] | None = None) -> ResourceType:
         """Return a fresh instance of the type, as a new resource host would create it."""
         if self._context is not None:
             self._context.has_lease = False
@@ -276,7 +286,7 @@ class Trial:
         """Call a method of the type. Raise `RuleViolation` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
-            with end_if_blocked(CALL_TIMEOUT_S + EFFECT_TIMEOUT_S):
+            with end_if_blocked(CALL_TIMEOUT_S + SETTLE_TIMEOUT_S):
                 async with asyncio.timeout(CALL_TIMEOUT_S):
                     return await function()
         except TimeoutError:
@@ -309,7 +319,7 @@ class Trial:
 
     @contextlib.asynccontextmanager
     async def _online(self) -> AsyncIterator[tuple[ResourceType, list[int]]]:
-        resource = await self._new()
+        resource = await self._new_instance()
         await self._come_online(resource)
         yield resource, [part.pid for part in take_snapshot() - self._before if part.kind == "process"]
         await self._call(resource, "terminate")
@@ -323,13 +333,13 @@ class Trial:
             await self._context.mounts.cut_all()
             await self._context.addresses.remove_all()
 
-    async def _left(self) -> list[MachineItem]:
+    async def _find_leftovers(self) -> list[MachineItem]:
         """Gives the kernel a moment to clean up first."""
         await _until(lambda: take_snapshot() <= self._before)
         return sorted(take_snapshot() - self._before)
 
-    async def _require_nothing(self, moment: str, remedy: str) -> None:
-        if left := await self._left():
+    async def _require_no_leftovers(self, moment: str, remedy: str) -> None:
+        if left := await self._find_leftovers():
             raise RuleViolation(f"this was left {moment}: {_describe(left)}", remedy)
 
     async def refresh_addresses(self) -> None:
@@ -361,8 +371,8 @@ def _describe(parts: list[MachineItem]) -> str:
 
 
 async def _until(holds: Callable[[], bool]) -> bool:
-    """Poll until the condition is true. Return False if it is still false after `EFFECT_TIMEOUT_S`."""
-    deadline_s = time.monotonic() + EFFECT_TIMEOUT_S
+    """Poll until the condition is true. Return False if it is still false after `SETTLE_TIMEOUT_S`."""
+    deadline_s = time.monotonic() + SETTLE_TIMEOUT_S
     while not holds():
         if time.monotonic() > deadline_s:
             return False
@@ -370,12 +380,12 @@ async def _until(holds: Callable[[], bool]) -> bool:
     return True
 
 
-async def run_trial(
-    kind: type[ResourceType], properties: Mapping[str, PropertyValue], report: Callable[[TrialEvent], object]
+async def run_conformance_test(
+    kind: type[ResourceType], properties: Mapping[str, PropertyValue], report: Callable[[ConformanceTestEvent], object]
 ) -> None:
     """Run all conformance checks of a resource type, and report each. Stop if the resource cannot start."""
     launcher = Launcher()
-    trial = Trial(kind, properties, launcher)
+    trial = ConformanceTest(kind, properties, launcher)
     refreshing = start_task(trial.refresh_addresses(), "addresses")
     advice = (trial.check_freeze_detection, trial.check_required_proof)
     rules = (
@@ -392,7 +402,7 @@ async def run_trial(
     for rule in rules:
         words = (rule.__doc__ or "").strip().rstrip(".")
         name = words[:1].lower() + words[1:]
-        report(TrialEvent(begins=name))
+        report(ConformanceTestEvent(begins=name))
         result = TypeCheck(rule=name, fault="")
         try:
             await rule()
@@ -403,7 +413,7 @@ async def run_trial(
             fault = "; the last log line: ".join((str(broken), *trial.last_line()))
             result = TypeCheck(rule=name, fault=fault, remedy=broken.remedy, advice=rule in advice)
             await trial.clean_up()
-        report(TrialEvent(result=result))
+        report(ConformanceTestEvent(result=result))
         if rule == trial.check_start_and_stop and result.fault:
             break
     refreshing.cancel()
@@ -417,7 +427,7 @@ def _prepare_machine() -> None:
     """
     if Path("/run/systemd/system").exists():
         return
-    for directory in map(Path, SHARED_DIRECTORIES):
+    for directory in map(Path, OVERLAID_HOST_DIRECTORIES):
         if directory.is_dir() and not directory.is_symlink():
             upper, work = (Path("/run/lab/trial", part, directory.name) for part in ("upper", "work"))
             for made in (upper, work):
@@ -434,13 +444,13 @@ def main() -> None:
     results_fd = os.dup(1)
     os.dup2(2, 1)  # keep the type's output out of the result stream
     _prepare_machine()
-    properties = decode(sys.stdin.buffer.read(), TrialRequest).properties
+    properties = decode(sys.stdin.buffer.read(), ConformanceTestRequest).properties
     kind = load_from(Path(sys.argv[1])) if "/" in sys.argv[1] else find_type(sys.argv[1])
 
-    def report(one: TrialEvent) -> None:
+    def report(one: ConformanceTestEvent) -> None:
         os.write(results_fd, encode(one) + b"\n")
 
-    asyncio.run(run_trial(kind, properties, report))
+    asyncio.run(run_conformance_test(kind, properties, report))
 
 
 if __name__ == "__main__":

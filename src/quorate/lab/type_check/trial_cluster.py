@@ -17,13 +17,13 @@ from quorate.node.service.pacemaker_status import pacemaker_status
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response, json_response
 
-NODE: Final = "node1"
+NODE_NAME: Final = "node1"
 KEYS_PATH: Final = "/v1/keys"
-STORED_PREFIXES: Final = (f"{KEYS_PATH}/", "/v1/locks", "/v1/node-attributes/")
+STORAGE_PATH_PREFIXES: Final = (f"{KEYS_PATH}/", "/v1/locks", "/v1/node-attributes/")
 """The prefixes of the paths whose values are stored."""
 
 
-class TrialCluster:
+class FakeCluster:
     """A fake one-node cluster that serves the API calls of the programs of the resource under test."""
 
     def __init__(self, properties: Mapping[str, PropertyValue]) -> None:
@@ -35,7 +35,7 @@ class TrialCluster:
         """Handle a request. `GET /v1/stopping` blocks until the resource is about to stop."""
         match request.method, request.path:
             case "GET", "/v1/state":
-                names = {"cluster": "trial", "node": NODE, "group": "trial", "resource": "trial", "assignment": 1}
+                names = {"cluster": "trial", "node": NODE_NAME, "group": "trial", "resource": "trial", "assignment": 1}
                 stopping = self.reports.stopping
                 return json_response(
                     {**names, "lease_valid": True, "stopping": stopping, "properties": dict(self._properties)}
@@ -59,7 +59,7 @@ class TrialCluster:
                 return json_response(
                     [name for name in names_of_keys if name.startswith(request.query.get("prefix", ""))]
                 )
-            case method, path if path.startswith(STORED_PREFIXES):
+            case method, path if path.startswith(STORAGE_PATH_PREFIXES):
                 return self._handle_stored(method, request)
             case method, path:
                 return error_response(404, error("program_path_unknown", method=method, path=path))
@@ -86,7 +86,7 @@ class TrialCluster:
 def _one_node() -> ClusterView:
     view = ClusterView()
     records: dict[str, Value] = {
-        f"{keys.SPEC_NODE}1": NodeSpec(node=1, name=NODE),
+        f"{keys.SPEC_NODE}1": NodeSpec(node=1, name=NODE_NAME),
         keys.member(1): MemberRecord(node=1, state="up", incarnation="1.trial"),
     }
     view.apply(Position(1, 1), [WatchEvent(key, encode(value), 1) for key, value in records.items()])

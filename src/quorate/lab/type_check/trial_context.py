@@ -10,7 +10,7 @@ from pathlib import Path
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
-from quorate.lab.type_check.trial_cluster import NODE, TrialCluster
+from quorate.lab.type_check.trial_cluster import NODE_NAME, FakeCluster
 from quorate.model.resources.properties import PropertyValue
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
@@ -30,7 +30,7 @@ class LabContext(RecordingContext):
     """An SDK `Context` that manages real processes, addresses and mounts, but has a fake cluster."""
 
     name = "trial"
-    node = NODE
+    node = NODE_NAME
 
     def __init__(
         self, properties: Mapping[str, PropertyValue], secrets: Mapping[str, PropertyValue], launcher: Launcher
@@ -39,8 +39,8 @@ class LabContext(RecordingContext):
         self.has_lease = True
         handles = HandlesClient("trial", None)
         environment = {"QUORATE_TOKEN": "1", "QUORATE_RESOURCE": self.resource_id, "QUORATE_RESOURCE_NAME": self.name}
-        environment["QUORATE_NODE"] = NODE
-        self._cluster = TrialCluster(properties)
+        environment["QUORATE_NODE"] = NODE_NAME
+        self._cluster = FakeCluster(properties)
         self.socket = ProgramSocket(Path("/run/quorate/trial.sock"), self._cluster.handle)
         self.processes = HostedProcesses(
             self.resource_id,
@@ -59,7 +59,7 @@ class LabContext(RecordingContext):
         )
         self.stored_values = HostedValues(self._cluster.handle)
         key = os.urandom(HEARTBEAT_KEY_BYTES)
-        self.authority = DerivedCa(self.resource_id, NODE, lambda: key)
+        self.authority = DerivedCa(self.resource_id, NODE_NAME, lambda: key)
         self.reservations = HostedReservations(self.resource_id, self._lease_is_valid, self.lines.append)
 
     def _lease_is_valid(self) -> bool:

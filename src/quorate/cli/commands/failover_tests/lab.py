@@ -12,16 +12,16 @@ import click
 
 from quorate.cli.session import print_problem, refuse_options, require_argument
 from quorate.cli.terminal import echo, echo_json
-from quorate.lab.backends import ROLES
+from quorate.lab.backends import PROCESS_ROLES
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.loopback import WEAK_ISOLATION, limitations
+from quorate.lab.loopback import WEAK_ISOLATION_WARNING, limitations
 from quorate.lab.plan import (
     NETWORKS,
-    PROFILES,
-    QUORUMS,
+    QUORUM_MODES,
     STORAGE_NETWORKS,
-    Hardware,
+    TIMING_PROFILES,
     LabError,
+    VirtualMachineSettings,
     default_directory,
     parse_networks,
 )
@@ -53,12 +53,12 @@ def lab() -> None:
 @click.option("--nodes", type=int, default=3, show_default=True, metavar="1-64", help="Number of nodes.")
 @click.option(
     "--profile",
-    type=click.Choice(PROFILES),
+    type=click.Choice(TIMING_PROFILES),
     help="How fast the cluster detects failed nodes. Without this option: default, and wide with --vm.",
 )
 @click.option(
     "--quorum",
-    type=click.Choice(QUORUMS),
+    type=click.Choice(QUORUM_MODES),
     default=None,
     help="Also add a shared directory that has a vote (directory), or a light witness (share, only with two "
     "nodes). Default: only the nodes vote.",
@@ -125,7 +125,10 @@ def up(
         for limitation in limitations():
             echo(limitation)
     made: Lab | None = None
-    hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "default")
+    hardware, profile = (
+        VirtualMachineSettings(disks_mib, slow or 0) if vm else None,
+        profile or ("wide" if vm else "default"),
+    )
     if vm and namespaces:
         echo("making the image and booting; this takes about a minute, and some minutes more the first time")
     try:
@@ -198,7 +201,7 @@ def status(name: str, as_json: bool) -> None:
     for cut_off in cuts:
         echo(f"cut on network {cut_off.network}: packets from {cut_off.sender} to {cut_off.receiver} are lost")
     if found.has_weak_isolation:
-        echo(WEAK_ISOLATION)
+        echo(WEAK_ISOLATION_WARNING)
 
 
 @lab.command()
@@ -208,7 +211,7 @@ def status(name: str, as_json: bool) -> None:
 @click.option(
     "--process",
     "role",
-    type=click.Choice(ROLES),
+    type=click.Choice(PROCESS_ROLES),
     help="With `freeze`: freeze only this process of the node. The networks of the node stay connected.",
 )
 @_name_option
@@ -284,7 +287,7 @@ def cut(
     if delay is not None:
         refuse_options("with --delay", "other", "cuts_all", "heal", "one_way")
         found = Lab.find(name)
-        found.virtual.delay(found.machine(require_argument(one, "ONE")), parse_networks(networks), delay, loss or 0)
+        found.vm_backend.delay(found.machine(require_argument(one, "ONE")), parse_networks(networks), delay, loss or 0)
         return
     refuse_options("without --delay", "loss")
     if heal:
@@ -323,12 +326,12 @@ def disk(name: str, node: str, disks: tuple[str, ...], what: str) -> None:
         found.set_storage(node, available=what == "back")
         return
     for one in require_argument(disks or None, "DISK"):
-        found.virtual.set_failing(found.machine(node), one, failing=what == "fail")
+        found.vm_backend.set_failing(found.machine(node), one, failing=what == "fail")
 
 
 @lab.command()
 @click.argument("node")
-@click.argument("roles", nargs=-1, required=True, type=click.Choice([*ROLES, "all"]))
+@click.argument("roles", nargs=-1, required=True, type=click.Choice([*PROCESS_ROLES, "all"]))
 @_name_option
 def kill(name: str, node: str, roles: tuple[str, ...]) -> None:
     r"""Kill processes of a node with SIGKILL.
