@@ -52,7 +52,9 @@ def decision_times_ms(groups: int, copies: int) -> Iterator[float]:
     world.report_online()
     world.view.all_dirty = True
     yield 1000 * world.settle()
-    world.write([(keys.member(7), encode(MemberRecord(node=7, state="down", incarnation="7.a", proof="lease_over")))])
+    world.write(
+        [(keys.member_key(7), encode(MemberRecord(node=7, state="down", incarnation="7.a", proof="lease_over")))]
+    )
     yield 1000 * world.settle()
 
 

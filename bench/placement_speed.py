@@ -18,7 +18,7 @@ from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.records import KeyValue, Position, Put, WatchEvent
+from quorate.model.records import KeyValue, Put, StorePosition, WatchEvent
 from quorate.model.resources.workload import (
     GroupIntent,
     GroupSpec,
@@ -43,17 +43,17 @@ class World:
         items: list[tuple[str, Value]] = [(keys.COORDINATOR, CoordinatorRecord(node=1, epoch=1))]
         for node in range(1, NODES + 1):
             items.append((f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}")))
-            items.append((keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a")))
+            items.append((keys.member_key(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a")))
         for number in range(groups):
             group, resource = f"g{number:05}", f"r{number:05}"
             preferred = (number % NODES + 1, (number * 7) % NODES + 1) if number % 2 else ()
-            spec = GroupSpec(id=group, name=group, preferred_owners=preferred, copies=copies)
+            spec = GroupSpec(id=group, name=group, preferred_owners=preferred, instances=copies)
             items.append((keys.SPEC_GROUP + group, spec))
             items.append((keys.INTENT_GROUP + group, GroupIntent(persistent_state=True)))
             items.append(
                 (
                     keys.SPEC_RESOURCE + resource,
-                    ResourceSpec(id=resource, name=resource, type="t", group=group, can_have_copies=True),
+                    ResourceSpec(id=resource, name=resource, type="t", group=group, can_be_cloned=True),
                 )
             )
         self.revision = 1
@@ -61,7 +61,7 @@ class World:
         # The coordinator record is older than the node's member record: the node took over, and did not just form the
         # cluster.
         kept = [KeyValue(key, encode(value), 1, 1 + (at > 0)) for at, (key, value) in enumerate(items)]
-        self.view.reset(Position(1, 2), kept)
+        self.view.reset(StorePosition(1, 2), kept)
         self.revision = 2
         self.coordinator = Coordinator(1, self.view, lambda: 1_800_000_000.0)
 
@@ -69,7 +69,7 @@ class World:
         """Write to the replica, as a watch does."""
         self.revision += 1
         changes = [WatchEvent(key, value, self.revision) for key, value in writes]
-        self.view.apply(Position(1, self.revision), changes)
+        self.view.apply(StorePosition(1, self.revision), changes)
 
     def touched(self) -> set[str]:
         """Return the groups that the next step would check."""
@@ -97,7 +97,7 @@ class World:
             now = known.record
             resources = {r: ResourceStatus(state="online") for r in self.view.resources_of[group]}
             status = GroupStatus(group=group, incarnation=now.incarnation, number=now.number, resources=resources)
-            writes.append((keys.status_group(now.owner, group), encode(status)))
+            writes.append((keys.group_status_key(now.owner, group), encode(status)))
         self.write(writes)
         self.settle()
 
@@ -113,7 +113,7 @@ def main() -> None:
     for number in range(STATUSES):
         group = f"g{number * 37 % GROUPS:05}"
         now = world.view.assignments[group].record
-        key = keys.status_group(now.owner, group)
+        key = keys.group_status_key(now.owner, group)
         state: ResourceState = "failed" if number % 2 else "online"
         status = decode(encode(world.view.facts[(now.owner, group)].record), GroupStatus, key)
         said = replace(status, resources={r: ResourceStatus(state=state) for r in status.resources})
@@ -127,7 +127,7 @@ def main() -> None:
     record = MemberRecord(node=lost, state="down", incarnation=f"{lost}.a", proof="lease_over")
     value = encode(record)
     began = time.perf_counter()
-    world.write([(keys.member(lost), value)])
+    world.write([(keys.member_key(lost), value)])
     touched = world.touched()
     request, _, _ = world.coordinator.assign(touched)
     loss_s = time.perf_counter() - began

@@ -27,7 +27,7 @@ from inputs import run
 from libraries import copy_libraries
 
 from quorate.adapters.etcd.program import find_binary
-from quorate.model.quorum.etcd_versions import MIN_BEFORE_UPGRADE, format_version, numbers
+from quorate.model.quorum.etcd_versions import MIN_VERSION_BEFORE_UPGRADE, format_version, parse_etcd_version
 from quorate.node.etcd.release_check import check_version, parse_version
 
 FINAL: Final = "/usr/lib/quorate/package"
@@ -102,8 +102,10 @@ def _with_licence(directory: Path, record: dict[str, Any]) -> Component:
 def add_etcd(directory: Path, program: Path, *, is_local: bool) -> Component:
     """Add an etcd. End this program if nodes would refuse it, or could never go on to the next series."""
     version = parse_version(run(program, "--version"))
-    minimum = MIN_BEFORE_UPGRADE[3, 5]
-    if why := check_version(version) or (not is_local and numbers(version) < minimum and f"{version} is too old"):
+    minimum = MIN_VERSION_BEFORE_UPGRADE[3, 5]
+    if why := check_version(version) or (
+        not is_local and parse_etcd_version(version) < minimum and f"{version} is too old"
+    ):
         sys.exit(f"{program} cannot be used: {why}; the package needs etcd {format_version(minimum)} or later")
     shutil.copy(program, directory / "bin/etcd")
     digest = hashlib.sha256(program.read_bytes()).hexdigest()

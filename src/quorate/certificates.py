@@ -12,7 +12,7 @@ import ipaddress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
-    from quorate.model.resources.properties import Address
+    from quorate.model.resources.properties import AnyIpAddress
 
 TIME_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
 """Display format for UTC times, which sorts chronologically."""
@@ -25,7 +25,7 @@ class Certificate(NamedTuple):
     """The SHA-256 of the public key, in hexadecimal."""
     begins_at: dt.datetime
     expires_at: dt.datetime
-    addresses: frozenset[Address]
+    addresses: frozenset[AnyIpAddress]
     names: frozenset[str]
     """The DNS names, in lower case."""
 

@@ -57,14 +57,14 @@ async def test_mail_has_what_is_wrong_and_what_to_do() -> None:
     server = await asyncio.get_running_loop().create_server(lambda: SMTP(inbox), "127.0.0.1", 0)
     async with server:
         place = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        receiver = AlertReceiver(name="ops", way="mail", target="ops@example.org, b@example.org", server=place)
+        receiver = AlertReceiver(name="ops", mode="mail", target="ops@example.org, b@example.org", server=place)
         assert not await RealAlertSender().send(receiver, {}, MESSAGE)
         (mail,) = inbox.mails
         body = str(mail.get_payload(decode=True), "utf-8")  # type: ignore[arg-type]
         assert "group web is not online: über" in body
         assert "What to do: quorate explain group web" in body
         assert mail["To"] == "ops@example.org, b@example.org"
-        signing_in = AlertReceiver(name="ops", way="mail", target="ops@example.org", server=place, user="kim")
+        signing_in = AlertReceiver(name="ops", mode="mail", target="ops@example.org", server=place, user="kim")
         why = await RealAlertSender().send(signing_in, {"password": "secret-word"}, MESSAGE)
         assert "STARTTLS" in why, "a password is never sent without encryption"
     assert "127.0.0.1" in await RealAlertSender().send(receiver, {}, MESSAGE)
@@ -80,7 +80,7 @@ async def test_mail_is_sent_after_starttls_and_a_sign_in(tmp_path: Path, monkeyp
 
     async with await asyncio.get_running_loop().create_server(mail_server, "127.0.0.1", 0) as server:
         place = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        receiver = AlertReceiver(name="ops", way="mail", target="ops@example.org", server=place, user="kim")
+        receiver = AlertReceiver(name="ops", mode="mail", target="ops@example.org", server=place, user="kim")
         assert not await RealAlertSender().send(receiver, {"password": "secret-word"}, MESSAGE)
     assert len(inbox.mails) == 1
 
@@ -105,12 +105,12 @@ async def web() -> AsyncIterator[tuple[str, list[bytes]]]:
 
 async def test_webhook_gets_json_and_its_token(web: tuple[str, list[bytes]]) -> None:
     address, requests = web
-    receiver = AlertReceiver(name="chat", way="webhook", target=address)
+    receiver = AlertReceiver(name="chat", mode="webhook", target=address)
     assert not await RealAlertSender().send(receiver, {"token": "t0ken"}, MESSAGE)
     head, _, body = requests[0].partition(b"\r\n\r\n")
     assert b"authorization: Bearer t0ken" in head
     assert json.loads(body)["what"] == MESSAGE.what
-    hidden = AlertReceiver(name="chat", way="webhook", target="")
+    hidden = AlertReceiver(name="chat", mode="webhook", target="")
     why = await RealAlertSender().send(hidden, {"url": f"{address}/no"}, MESSAGE)
     assert why == "status 403", "an answer without a text needs no colon"
 
@@ -119,7 +119,7 @@ async def test_command_gets_json_as_its_user_and_a_failure_is_explained(tmp_path
     program, found = tmp_path / "tell", tmp_path / "found"
     program.write_text(f"#!/bin/sh\nid -un > {found}\ncat >> {found}\n")
     program.chmod(0o755)
-    receiver = AlertReceiver(name="pager", way="command", target=str(program), user=getpass.getuser())
+    receiver = AlertReceiver(name="pager", mode="command", target=str(program), user=getpass.getuser())
     assert not await RealAlertSender().send(receiver, {}, MESSAGE)
     user, text = found.read_text().split("\n", 1)
     assert (user, json.loads(text)["id"]) == (receiver.user, "01K")
@@ -127,16 +127,16 @@ async def test_command_gets_json_as_its_user_and_a_failure_is_explained(tmp_path
     assert (await RealAlertSender().send(receiver, {}, MESSAGE)).endswith("status 3")
     program.write_text("#!/bin/sh\necho no line free >&2\nexit 3\n")
     assert "status 3: no line free" in await RealAlertSender().send(receiver, {}, MESSAGE)
-    stranger = AlertReceiver(name="pager", way="command", target=str(program), user="nobody-like-this")
+    stranger = AlertReceiver(name="pager", mode="command", target=str(program), user="nobody-like-this")
     assert "no user nobody-like-this" in await RealAlertSender().send(stranger, {}, MESSAGE)
 
 
 @pytest.mark.parametrize(
     ("receiver", "secrets"),
     [
-        (AlertReceiver(name="chat", way="webhook", target="http://127.0.0.1:1"), {"token": "über"}),
-        (AlertReceiver(name="chat", way="webhook", target=""), {"url": "http://127.0.0.1:65536"}),
-        (AlertReceiver(name="pager", way="command", target="/bin/true", user="\0"), {}),
+        (AlertReceiver(name="chat", mode="webhook", target="http://127.0.0.1:1"), {"token": "über"}),
+        (AlertReceiver(name="chat", mode="webhook", target=""), {"url": "http://127.0.0.1:65536"}),
+        (AlertReceiver(name="pager", mode="command", target="/bin/true", user="\0"), {}),
     ],
     ids=["token", "port", "user"],
 )
@@ -165,7 +165,7 @@ async def test_huge_answer_of_a_webhook_is_neither_read_nor_unpacked(is_packed: 
     head += b"Content-Encoding: gzip\r\n\r\n" if is_packed else b"\r\n"
     with UnfriendlyServer(lambda: [head, *body]) as server:
         assert not await send_with_little_memory(
-            AlertReceiver(name="a", way="webhook", target=f"http://{server.address}")
+            AlertReceiver(name="a", mode="webhook", target=f"http://{server.address}")
         )
 
 
@@ -173,7 +173,7 @@ async def test_huge_output_of_a_command_is_not_kept(tmp_path: Path) -> None:
     program = tmp_path / "tell"
     program.write_text("#!/bin/sh\nyes | head -c 50000000 >&2\nexit 3\n")
     program.chmod(0o755)
-    receiver = AlertReceiver(name="pager", way="command", target=str(program), user=getpass.getuser())
+    receiver = AlertReceiver(name="pager", mode="command", target=str(program), user=getpass.getuser())
     assert "status 3: y y" in await send_with_little_memory(receiver)
 
 
@@ -190,7 +190,7 @@ async def test_mail_server_that_never_finishes_its_answer_is_left(
 ) -> None:
     monkeypatch.setattr(alerts, "DELIVERY_TIMEOUT_S", timeout_s)
     with UnfriendlyServer(lambda: greeting, speaks_first=True) as server:
-        receiver = AlertReceiver(name="ops", way="mail", target="ops@example.org", server=server.address)
+        receiver = AlertReceiver(name="ops", mode="mail", target="ops@example.org", server=server.address)
         assert words in await RealAlertSender().send(receiver, {}, MESSAGE)
         assert await in_thread(server.client_has_left.wait, 60), "no thread goes on reading"
 
@@ -198,6 +198,6 @@ async def test_mail_server_that_never_finishes_its_answer_is_left(
 async def test_webhook_uses_the_proxy_of_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     with UnfriendlyServer(lambda: [b"HTTP/1.1 204 No Content\r\n\r\n"]) as proxy:
         monkeypatch.setenv(URL_VARIABLE, f"http://{proxy.address}")
-        receiver = AlertReceiver(name="chat", way="webhook", target="http://chat.invalid/7")
+        receiver = AlertReceiver(name="chat", mode="webhook", target="http://chat.invalid/7")
         assert not await RealAlertSender().send(receiver, {}, MESSAGE)
     assert proxy.requests[0].startswith(b"POST http://chat.invalid/7 ")

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from quorate.adapters.backup_files import backup_name, read_backup, write_backup
-from quorate.model.backup.archive import BACKUP_FORMAT, BackupManifest
+from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupManifest
 from quorate.model.problems import Refused
 
 if TYPE_CHECKING:
     from user_folders import Directories  # a subprocess below imports this module without the test helpers
 
 MANIFEST = BackupManifest(
-    format=BACKUP_FORMAT, cluster_id="c", cluster_name="al/pha ä", generation=1, revision=7,
+    format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="al/pha ä", generation=1, revision=7,
     at="2027-01-15T08:00:00.000Z", node="n1", entries=0, size_bytes=0, sha256="",
 )  # fmt: skip
 

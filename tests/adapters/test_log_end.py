@@ -10,7 +10,7 @@ from servers.etcd_members import running_members
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import Put
 
 
@@ -23,7 +23,7 @@ async def test_end_of_the_log_on_disk_is_the_index_that_etcd_reports(tmp_path: P
                 await EtcdStore(etcd_client).commit([], [Put("/q/key", str(number).encode())])
             status = await etcd_client.status(url)
     found = read_wal_end(members.settings["one"].data_dir)
-    assert found == MemberLog(f"{status.header.member_id:x}", status.raftIndex)
+    assert found == RaftLogPosition(f"{status.header.member_id:x}", status.raftIndex)
 
 
 def test_directory_without_a_log_has_no_log_end(tmp_path: Path) -> None:

@@ -60,7 +60,7 @@ async def test_history_continues_before_the_change_that_the_client_names(cluster
 async def test_incidents_continue_before_the_incident_that_the_client_names(cluster: Cluster) -> None:
     world, http = cluster
     for number in (9, 10, 11):
-        incident = Incident(id=str(number), cause="node_lost", began_s=1.0, duration_ms=1, nodes=(1,), sentence="x")
+        incident = Incident(id=str(number), cause="node_lost", began_s=1.0, duration_ms=1, nodes=(1,), summary="x")
         await world.put((f"{keys.INCIDENT}{number}", incident))
     part = (await http.get("/v1/incidents", params={"after": "11", "limit": 1})).json()
     assert ([one["id"] for one in part["incidents"]], part["total"]) == (["10"], 3)

@@ -49,7 +49,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
             await run(world, lambda view, context, group=group: start_group(view, group, context))  # type: ignore[misc]
         await world.report_desired_states("web")
         await world.report_states("mail", {"smtp": "failed"})
-        await world.put((keys.BACKUP, BackupStatus(at_s=world.now_s - 60)))
+        await world.put((keys.BACKUP_STATUS, BackupStatus(at_s=world.now_s - 60)))
         world.path_states = (PathState(2, "a", True, 9, 300, expected=64, missing=16),)
         world.measurements.count_failovers("node_lost", 3, PhaseDurations(detect_ms=600, start_ms=40))
         world.measurements.lease_left_s.observe(0.4, boot_time_s())
@@ -113,9 +113,9 @@ async def test_only_a_node_that_hears_no_coordinator_describes_the_cluster_besid
 async def test_check_has_a_value_for_each_node_with_a_result(rest: Rest) -> None:
     await rest.world.put(
         (keys.SPEC_CHECK + "gateway", CheckSpec(name="gateway")),
-        (keys.status_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
-        (keys.status_check(2, "gateway"), CheckReport(incarnation="2.a", state="recovering")),
-        (keys.status_check(3, "gateway"), CheckReport(incarnation="former", state="passed")),
+        (keys.check_status_key(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
+        (keys.check_status_key(2, "gateway"), CheckReport(incarnation="2.a", state="recovering")),
+        (keys.check_status_key(3, "gateway"), CheckReport(incarnation="former", state="passed")),
     )
     found = {name: value for name, value in (await metrics_of(rest)).items() if "check_passed" in name}
     name = 'quorate_cluster_check_passed{{check="gateway",node="node{}"}}'

@@ -11,7 +11,7 @@ import pytest
 from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
-from quorate.model.resources.node_check import VALUES_WORK, NodeCheck, PreflightRequest, PreflightResult
+from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.resources.replicated_disk.content import DiskContent
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import content_checks
@@ -224,7 +224,7 @@ def test_properties_that_one_node_cannot_use_are_not_stored_in_any_way(nodes: Tw
     through, file = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}"), tmp_path / "cluster.yaml"
     file.write_text("groups: {web: {resources: {shop: {type: postgresql, properties: {settings: [ssl=on]}}}}}")
     create(nodes, "postgresql")
-    failed = NodeCheck(code=VALUES_WORK, words="it works", passed=False, reason="no certificate")
+    failed = NodeCheck(code=VALID_PROPERTIES_CHECK_CODE, words="it works", passed=False, reason="no certificate")
     nodes.worlds[1].checks["postgresql"] = (failed,)
     for words in (
         ("resource", "set", "shop", "settings=ssl=on"),

@@ -24,7 +24,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
 from quorate.output.actions import consequences
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.schema.changes import PropertyChange
@@ -69,7 +69,7 @@ async def report_durations(world: NodeInMemory, start_ms: int, stop_ms: int) -> 
     group = world.group_id("web")
     status = world.view.facts[1, group].record
     resources = {r: replace(one, start_ms=start_ms, stop_ms=stop_ms) for r, one in status.resources.items()}
-    await world.put((keys.status_group(1, group), replace(status, resources=resources)))
+    await world.put((keys.group_status_key(1, group), replace(status, resources=resources)))
 
 
 async def test_preview_says_how_long_a_group_is_away_if_that_is_known(world: NodeInMemory) -> None:
@@ -201,8 +201,8 @@ async def test_forecast_for_a_lost_witness_says_if_the_majority_remains(tmp_path
         spec = QuorumSpec(model=model, kind=kind, path="/srv/q", votes=0 if light else 1)  # type: ignore[arg-type]
         statuses = [
             (
-                keys.status(node, "quorum"),
-                QuorumStatus(incarnation=f"{node}.a", reached=True, controls_storage=node == 1, runs=node == 1),
+                keys.node_status_key(node, "quorum"),
+                QuorumStorageStatus(incarnation=f"{node}.a", reached=True, controls_storage=node == 1, runs=node == 1),
             )
             for node in (1, 2)
         ]

@@ -26,7 +26,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import NodeIntent
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import error
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceStatus
 
@@ -163,7 +163,7 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
         long_ago = GroupStatus(
             group=taken.group, incarnation="1.a", number=1, resources=dict.fromkeys(world.view.resources, failed)
         )
-        await world.put((keys.status_group(1, taken.group), long_ago))
+        await world.put((keys.group_status_key(1, taken.group), long_ago))
         await world.put((keys.INTENT_GROUP + world.group_id("web"), replace(intent, move=None)))
         await world.report_desired_states("web")
         answer = (await asking).json()
@@ -175,8 +175,8 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
         for node, after_s in ((1, 1.0), (3, 2.0)):
             failed = replace(failed, failed_at_s=world.wall_time_s() + after_s)
             lately = replace(long_ago, resources=dict.fromkeys(world.view.resources, failed))
-            await world.put((keys.status_group(node, taken.group), lately))
-        back = replace(taken, number=6, former=3, cause="returned")
+            await world.put((keys.group_status_key(node, taken.group), lately))
+        back = replace(taken, number=6, previous_owner=3, cause="returned")
         await world.put((keys.ASSIGNMENT + taken.group, back))
         await world.put((keys.INTENT_GROUP + world.group_id("web"), replace(intent, move=None)))
         await world.report_desired_states("web")
@@ -318,15 +318,17 @@ async def test_request_to_restart_a_node_waits_until_the_node_is_up_again(rest: 
     """A script that restarts one node after the other must not stop the next one too early."""
     other, second = await second_node(rest)
     spec = replace(rest.world.view.nodes[2].record, public_key=rest.world.view.nodes[1].record.public_key)
-    await rest.world.put((f"{keys.SPEC_NODE}2", spec), (keys.status(2, "software"), Software(can_restart=True)))
+    await rest.world.put(
+        (f"{keys.SPEC_NODE}2", spec), (keys.node_status_key(2, "software"), SoftwareInfo(can_restart=True))
+    )
     async with rest.local() as http:
         asking = asyncio.create_task(http.post("/v1/nodes/node2/restart", params={"wait_s": "30"}))
         while not rest.world.view.node_intent(2).restarting:
             await rest.world.events.wait_for_change()
-        await rest.world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
+        await rest.world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
         await pass_time(1.0)
         assert not asking.done()
-        await rest.world.put((keys.member(2), MemberRecord(node=2, state="up", incarnation="2.b")))
+        await rest.world.put((keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.b")))
         await pass_time(1.0)
         assert not asking.done(), "it has returned, but not started again"
         await rest.world.put((f"{keys.INTENT_NODE}2", NodeIntent()))
@@ -360,7 +362,7 @@ async def test_stop_request_is_forwarded_to_the_node_that_it_names(rest: Rest) -
 async def test_node_stops_on_request_although_the_database_does_not_record_it(rest: Rest, fault: Fault | None) -> None:
     """On the last nodes of a cluster, `node stop` was refused, and they did not stop."""
     if fault is None:
-        await rest.world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a")))
+        await rest.world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a")))
     else:
         rest.world.store.inject(*[fault] * 200)
     async with rest.local() as http:

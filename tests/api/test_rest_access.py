@@ -163,10 +163,10 @@ async def test_token_is_refused_while_keys_are_replaced_and_issued_afterwards(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorate.api.handlers.joining_handlers.KEY_ROTATION_TIMEOUT_S", 0.01)
-    await rest.world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="send", node_in_turn=1)))
+    await rest.world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="send", node_in_turn=1)))
     async with rest.local() as http:
         refused = await http.post("/v1/tokens", json={})
         assert (refused.status_code, codes(refused)) == (503, {"token_must_wait"})
         assert refused.json()["problems"][0]["remedy"] == "try again in a few seconds"
-        await rest.world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
+        await rest.world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done")))
         assert (await http.post("/v1/tokens", json={})).status_code == 200

@@ -22,9 +22,9 @@ from quorate.control.execution.executor import execute, new_change_context
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE, VERSION
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE, VERSION
 from quorate.model.records import Delete, Put
-from quorate.model.security.sessions import Password
+from quorate.model.security.sessions import PasswordRecord
 from quorate.model.security.users import UserCertificate
 from quorate.wire.join_token import decode_token
 
@@ -109,7 +109,7 @@ async def test_forwarded_request_of_a_revoked_caller_stops_no_node(rest: Rest) -
 
 async def test_revocation_never_collides_and_also_ends_access_that_comes_at_the_same_moment(rest: Rest) -> None:
     world = rest.world
-    password = Put(keys.PASSWORD + "ann", encode(Password(name="ann", role="administrator", hash="", set_at="")))
+    password = Put(keys.PASSWORD + "ann", encode(PasswordRecord(name="ann", role="administrator", hash="", set_at="")))
     late = UserCertificate(name="Ann", role="administrator", issued_at="", expires_s=int(world.now_s) + 60)
     await world.store.commit((), (password,))
     await world.caught_up()
@@ -146,10 +146,15 @@ async def test_unused_token_ends_with_the_access_of_its_author(rest: Rest, witne
     request = pki.create_csr(pki.generate_key(), "new").decode()
     body: dict[str, object] = {"secret": token.secret.hex(), "name": "new", "certificate_request": request}
     if witness:
-        body |= {"release": RELEASE, "address": "127.0.1.9", "peer_port": 7422}
+        body |= {"release": PROTOCOL_RELEASE, "address": "127.0.1.9", "peer_port": 7422}
     else:
         networks = {"a": "127.0.1.9/24", "b": "127.0.2.9/24"}
-        body |= {"version": VERSION, "release": RELEASE, "lowest_release": LOWEST_RELEASE, "networks": networks}
+        body |= {
+            "version": VERSION,
+            "release": PROTOCOL_RELEASE,
+            "lowest_release": MIN_COMPATIBLE_RELEASE,
+            "networks": networks,
+        }
     async with rest.local() as root, rest.remote(None) as machine:
         if at_the_commit:
             revoke_before_next_commit(rest)

@@ -26,9 +26,9 @@ from quorate.control.cluster.sessions import MAX_SESSIONS_PER_USER
 from quorate.control.execution import executor
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.security.sessions import IDLE_TIMEOUT_S, LINK_TTL_S, SESSION_TTL_S
+from quorate.model.security.sessions import SESSION_IDLE_TIMEOUT_S, SESSION_TTL_S, SIGN_IN_LINK_TTL_S
 from quorate.model.security.users import UserCertificate
-from quorate.model.text.log_rate_limit import MAX_LINES
+from quorate.model.text.log_rate_limit import MAX_LINES_PER_PERIOD
 from quorate.wire.backup_archive import read_archive
 
 PASSWORD = "correct horse battery"
@@ -150,7 +150,7 @@ async def test_link_signs_in_once_and_only_for_a_minute(console: Console, monkey
     assert await console.name_of(session)
     assert codes(await console.sign_in(code=code)) == {"link_used_up"}
     late, now_s = await link(), console.world.wall_time_s()
-    monkeypatch.setattr(console.world, "wall_time_s", lambda: now_s + LINK_TTL_S + 1)
+    monkeypatch.setattr(console.world, "wall_time_s", lambda: now_s + SIGN_IN_LINK_TTL_S + 1)
     assert codes(await console.sign_in(code=late)) == {"link_used_up"}
 
 
@@ -162,9 +162,9 @@ async def test_session_of_an_administrator_ends_without_use_and_those_of_others_
     ann, bob = [await console.session(name=name, password=PASSWORD) for name in ("ann", "bob")]
     began_s = console.world.wall_time_s()
     for later_s, expected in (
-        (IDLE_TIMEOUT_S - 60, ("ann", "bob")),
-        (2 * IDLE_TIMEOUT_S - 120, ("ann", "bob")),
-        (4 * IDLE_TIMEOUT_S, ("", "bob")),
+        (SESSION_IDLE_TIMEOUT_S - 60, ("ann", "bob")),
+        (2 * SESSION_IDLE_TIMEOUT_S - 120, ("ann", "bob")),
+        (4 * SESSION_IDLE_TIMEOUT_S, ("", "bob")),
         (SESSION_TTL_S + 1, ("", "")),
     ):
         monkeypatch.setattr(console.world, "wall_time_s", lambda at_s=began_s + later_s: at_s)
@@ -249,7 +249,7 @@ async def test_further_session_ends_the_oldest_of_its_person_and_hides_no_other_
     assert [bool(await console.name_of(one)) for one in (ann, made[0], made[1])] == [True, False, True]
     await console.session(name="ann", password=PASSWORD, source="192.0.2.7")
     logged = [fields for _, event, fields in console.world.noted if event == "signed in"]
-    assert len(logged) == MAX_LINES + 2
+    assert len(logged) == MAX_LINES_PER_PERIOD + 2
     assert logged[-1] == {"user": "ann", "source": "192.0.2.7", "role": "administrator", "way": "password"}
 
 

@@ -34,9 +34,9 @@ from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import decode, replace
 from quorate.model.cluster.nodes import EvictedNode
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
-from quorate.model.quorum.witness_host import EnrolledWitness, WitnessKeys, WitnessLog
-from quorate.model.security.shared_keys import KeyStatus
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec
+from quorate.model.quorum.witness_host import EnrolledWitness, WitnessCertificates, WitnessLogPosition
+from quorate.model.security.shared_keys import KeyRotationProgress
 from quorate.model.security.users import UserCertificate
 from quorate.node.config.paths import FilePaths
 from quorate.schema.cluster import KeysResponse
@@ -285,7 +285,7 @@ async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_
     async with network.client(network.root / "bob") as bob:
         assert (await bob.get("/v1/keys")).status_code == 403
     gone = EvictedNode(node=9, name="old", at="", at_s=0.0, reason="sold", public_key=listed.public_key)
-    await world.put((f"{keys.SPEC_NODE}1", replace(listed, public_key="another")), (f"{keys.EVICTED}9", gone))
+    await world.put((f"{keys.SPEC_NODE}1", replace(listed, public_key="another")), (f"{keys.EVICTED_NODE}9", gone))
     async with network.client(directory, key_names.NODE_CERT_FILE, key_names.NODE_KEY_FILE) as http:
         answer = decode((await http.get("/v1/keys")).content, KeysResponse)
     assert answer == KeysResponse(evicted=gone)
@@ -321,10 +321,10 @@ async def test_witness_host_renews_its_certificate_with_its_registered_key(netwo
         witness = EnrolledWitness(name="third", address="10.77.9.9", peer_port=7422, keys_number=1)
         spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=witness.endpoint, votes=1)
         await world.put((keys.WITNESS + pki.csr_key_hash(request.encode()), witness), (keys.SPEC_QUORUM, spec))
-        answer = decode((await http.post("/v1/witness-keys", json=body)).content, WitnessKeys)
+        answer = decode((await http.post("/v1/witness-keys", json=body)).content, WitnessCertificates)
     assert pki.certificate_matches_key(answer.certificate.encode(), own)
-    assert answer.key_progress == KeyStatus(number=1, step="done")
-    assert world.view.key_statuses[QUORUM_VOTER].record == KeyStatus(number=1, step="accept"), (
+    assert answer.key_progress == KeyRotationProgress(number=1, step="done")
+    assert world.view.key_statuses[QUORUM_RESOURCE_VOTER_ID].record == KeyRotationProgress(number=1, step="accept"), (
         "the coordinator waits for it"
     )
 
@@ -341,7 +341,7 @@ async def test_node_remembers_only_log_positions_that_its_witness_host_reports(n
     async def newest(directory: Path | None, last_entry: int, *, in_use: bool = True) -> int:
         report = {"member": "a1", "last_entry": last_entry, "in_use": in_use}
         async with network.client(directory) as http:
-            return decode((await http.post("/v1/witness-log", json=report)).content, WitnessLog).last_entry
+            return decode((await http.post("/v1/witness-log", json=report)).content, WitnessLogPosition).last_entry
 
     third = write(network.root / "third", certificate.encode(), key)
     await newest(third, 90)  # it has not joined yet

@@ -49,7 +49,7 @@ def resources_of(line: CommandLine, group: str) -> dict[str, dict[str, object]]:
 def leave_one_node_up(line: CommandLine) -> None:
     """Only node1 answers here, and every node that is up must say that a new virtual machine is off."""
     for node in (2, 3):
-        line.do(line.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))))
+        line.do(line.world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))))
 
 
 @pytest.mark.parametrize("template", [one for one in TEMPLATES if one.key != "agent"], ids=lambda one: one.key)
@@ -270,7 +270,7 @@ def test_change_of_a_replicated_disk_names_the_change_that_its_file_system_needs
 )
 def test_change_warns_only_if_it_gives_up_a_disk_that_has_the_data(line: CommandLine, change: str, warns: bool) -> None:
     line.run("add", "a", *REPLICATED, "--possible-owner", "node1,node2")
-    key = keys.status_replica(2, str(resources_of(line, "a")["replicated-disk"]["id"]))
+    key = keys.replica_status_key(2, str(resources_of(line, "a")["replicated-disk"]["id"]))
     line.do(line.world.put((key, ReplicaStatus(incarnation="2.a", data="d", complete=True))))
 
     line.run("resource", "set", "a/replicated-disk", *change.split(), "--dry-run")

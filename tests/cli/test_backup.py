@@ -79,7 +79,7 @@ def test_confirmed_restore_stops_no_group_without_force(line: CommandLine, tmp_p
 
 def test_backup_check_names_objects_that_no_command_would_create(line: CommandLine, tmp_path: Path) -> None:
     device = FenceDevice(name="pdu\x1b]0;x\x07", agent="../../tmp/x", plugs={"1": "7"})
-    line.do(line.world.put((keys.SPEC_FENCE + device.name, device)))
+    line.do(line.world.put((keys.SPEC_FENCE_DEVICE + device.name, device)))
     path = str(tmp_path / "b.tar")
     line.run("cluster", "backup", "--to", path)
     told = line.run("cluster", "backup", "--check", path, status=2)

@@ -68,7 +68,7 @@ def test_failed_check_is_shown_with_its_error(cli: CommandLine) -> None:
     cli.run("group", "set", "web", "needs_checks=gateway")
     view = cli.world.view
     failed = CheckReport(incarnation=view.authority.members[1].record.incarnation, state="failed", problem="no echo")
-    cli.do(cli.world.store.commit([], [Put(keys.status_check(1, "gateway"), encode(failed))]))
+    cli.do(cli.world.store.commit([], [Put(keys.check_status_key(1, "gateway"), encode(failed))]))
     cli.run("group", "create", "later")  # its answer comes when the replica has the result
     for words in (("node", "check", "list"), ("node", "check", "list", "gateway"), ("explain", "group", "web")):
         assert "no echo" in " ".join(cli.run(*words).split())

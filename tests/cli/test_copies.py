@@ -40,7 +40,7 @@ def settle(line: CommandLine) -> None:
                 if not (is_seen and status is not None and (status.gives_up or is_assignment_satisfied(view, now))):
                     made, _ = simulate_assignment(view, now, world.wall_time_s())
                     if made != status:
-                        await world.put((keys.status_group(now.owner, now.group), made))
+                        await world.put((keys.group_status_key(now.owner, now.group), made))
 
     line.do(work())
 
@@ -55,7 +55,7 @@ def fail_copy(line: CommandLine, node: int) -> None:
     status = view.facts[node, copy].record
     failed = {own: ResourceStatus(state="failed", detail="exit status 1", exhausted=True) for own in status.resources}
     why = Reason(code="resource_failed_for_good", subject="server")
-    line.do(line.world.put((keys.status_group(node, copy), replace(status, resources=failed, gives_up=why))))
+    line.do(line.world.put((keys.group_status_key(node, copy), replace(status, resources=failed, gives_up=why))))
 
 
 @pytest.fixture
@@ -178,7 +178,7 @@ def test_drain_waits_for_the_copy_and_never_stops_the_last_one(proxy: CommandLin
 def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(proxy: CommandLine) -> None:
     view = proxy.world.view
     proxy.run("group", "stop", "proxy", "--force")
-    proxy.do(proxy.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
+    proxy.do(proxy.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
     proxy.run("group", "set", "proxy-address", "needs_copy_of=")
     assert wait.until_group_offline(proxy.world.group_id("proxy"))(view) == "pending"
     settle(proxy)

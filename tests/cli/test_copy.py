@@ -15,7 +15,7 @@ from quorate.model.base import Value, encode, replace
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.records import KeyValue, Position, StoreSnapshot
+from quorate.model.records import KeyValue, StorePosition, StoreSnapshot
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.security.secret import Secret
 from quorate.node.config.paths import FilePaths
@@ -34,14 +34,14 @@ def write(root: Path) -> Path:
     records: list[tuple[str, Value]] = [
         (keys.SPEC_CLUSTER, CLUSTER),
         (f"{keys.SPEC_NODE}1", NodeSpec(node=1, name="node1", addresses={"a": "10.0.0.1"})),
-        (keys.member(1), MemberRecord(node=1, state="up", incarnation="1.a")),
+        (keys.member_key(1), MemberRecord(node=1, state="up", incarnation="1.a")),
         (keys.COORDINATOR, CoordinatorRecord(node=1, epoch=4)),
         (f"{keys.SPEC_GROUP}g", GroupSpec(id="g", name="web")),
         (f"{keys.INTENT_GROUP}g", GroupIntent(persistent_state=True)),
         (f"{keys.ASSIGNMENT}g", Assignment(group="g", owner=1, incarnation="1.a", number=1)),
         (f"{keys.SPEC_RESOURCE}r", ResourceSpec(id="r", name="site", type="generic_application", group="g")),
         (
-            f"{keys.SPEC_FENCE}pdu",
+            f"{keys.SPEC_FENCE_DEVICE}pdu",
             FenceDevice(name="pdu", agent="fence_apc", secrets={"passwd": Secret(key="k", sealed=b"hush")}),
         ),
     ]
@@ -50,7 +50,7 @@ def write(root: Path) -> Path:
     path = FilePaths(root).store_snapshot
     path.parent.mkdir(parents=True)
     archive = build_archive(
-        StoreSnapshot(Position(1, 9), tuple(items)), CLUSTER, "node1", "2026-01-01T00:00:00.000Z", "", "copy"
+        StoreSnapshot(StorePosition(1, 9), tuple(items)), CLUSTER, "node1", "2026-01-01T00:00:00.000Z", "", "copy"
     )
     return write_backup(path, archive.manifest, archive.archive)
 

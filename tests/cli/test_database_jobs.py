@@ -13,14 +13,16 @@ from in_memory.node_in_memory import cluster_spec
 
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import DatabaseBackup, DatabaseJob, DatabaseJobRequest, FoundData
+from quorate.model.resources.database_jobs import AdoptableData, DatabaseBackup, DatabaseJobRequest, DatabaseJobStatus
 from quorate.model.resources.replication import BackupTimes
-from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
+from quorate.model.resources.unmanaged import UnmanagedServer, UnmanagedServersStatus
 from quorate.wire.host_channel import ControlAnswer
 
 BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
-PLAN = DatabaseJob(is_done=True, backups=(BACKUP,), archived_s=1.8e9, reached=7, warnings=("it is odd",))
-RESTORED = DatabaseJob(is_done=True, found=FoundData(folder="/d.restored-1", version="15", next_commit_s=1.8e9))
+PLAN = DatabaseJobStatus(is_done=True, backups=(BACKUP,), archived_s=1.8e9, reached=7, warnings=("it is odd",))
+RESTORED = DatabaseJobStatus(
+    is_done=True, found=AdoptableData(directory="/d.restored-1", version="15", next_commit_s=1.8e9)
+)
 
 
 @pytest.fixture
@@ -34,13 +36,13 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
         yield made
 
 
-def answer(line: CommandLine, *jobs: DatabaseJob) -> None:
+def answer(line: CommandLine, *jobs: DatabaseJobStatus) -> None:
     line.world.control_answers += [ControlAnswer(0, msgspec.to_builtins(job)) for job in jobs]
 
 
 def test_backup_asks_for_the_same_job_until_it_is_done(line: CommandLine) -> None:
-    done = DatabaseJob(is_done=True, backups=(BACKUP,))
-    answer(line, DatabaseJob(progress="copying"), done, done)
+    done = DatabaseJobStatus(is_done=True, backups=(BACKUP,))
+    answer(line, DatabaseJobStatus(progress="copying"), done, done)
     assert line.run("postgresql", "backup", "db", "--full") == "db: backup 20261220F is complete\n"
     first, second = (msgspec.convert(body, DatabaseJobRequest) for _, _, body in line.world.controlled)
     assert (first == second, first.action, first.is_full) == (True, "backup", True)
@@ -62,7 +64,7 @@ def test_restore_replaces_nothing_before_it_is_confirmed(line: CommandLine) -> N
     line.run(*restore, "--yes", "--timeout", "10ms", status=3)
     (known,) = line.world.view.replication.values()
     assert known.record.adoption is not None
-    assert known.record.adoption.folder == "/d.restored-1"
+    assert known.record.adoption.directory == "/d.restored-1"
     assert "adoption_pending" in line.run("status", "--json")
 
 
@@ -138,10 +140,10 @@ def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line
         line.world.view,
         UnmanagedServer(resource="server", what="PostgreSQL", command="kill 7", is_rival=True, is_allowed=True),
     )
-    status = ServersStatus(
+    status = UnmanagedServersStatus(
         incarnation=view.authority.members[2].record.incarnation, running=dict.fromkeys(view.resources, server)
     )
-    line.do(line.world.put((keys.status(2, "servers"), status)))
+    line.do(line.world.put((keys.node_status_key(2, "servers"), status)))
     assert "kill 7" in line.run("postgresql", "restore", "db", "--yes", status=2)
 
 

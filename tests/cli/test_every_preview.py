@@ -15,8 +15,8 @@ from quorate.model import keys
 from quorate.model.base import Value
 from quorate.model.cluster.drills import Drill
 from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.topology import AdapterStatus, NodeAdaptersStatus
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.monitoring.incident import Incident
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.security.sessions import ConsoleSession
@@ -151,23 +151,25 @@ async def arrange(world: NodeInMemory) -> None:
         (keys.SPEC_NETWORK + one.id, one) for one in discover_networks(world.view).networks
     ]
     card = AdapterStatus(name="eth0", addresses=("127.0.1.1/24",))
-    adapters = AdaptersStatus(node=1, incarnation="1.a", adapters=(card,))
+    adapters = NodeAdaptersStatus(node=1, incarnation="1.a", adapters=(card,))
     await world.put(
-        *networks, (keys.status(1, "adapters"), adapters), (keys.status(1, "software"), Software(can_restart=True))
+        *networks,
+        (keys.node_status_key(1, "adapters"), adapters),
+        (keys.node_status_key(1, "software"), SoftwareInfo(can_restart=True)),
     )
     ann = UserCertificate(name="ann", role="viewer", issued_at=world.wall_time(), expires_s=1_900_000_000)
     await world.put((f"{keys.USER}ab", ann))
     signed_in = ConsoleSession(name="ann", role="viewer", began_s=1.0, until_s=2e9)
     await world.put((f"{keys.SESSION}5e55", signed_in))
     await world.put((f"{keys.DRILL}d", Drill(id="d", kind="drain", node=2, requested_s=1.0)))
-    incident = Incident(id="55", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=900)
+    incident = Incident(id="55", cause="node_lost", nodes=(2,), summary="node2 failed", began_s=1.0, duration_ms=900)
     await world.put((f"{keys.INCIDENT}55", incident))
-    await world.put((f"{keys.SPEC_TYPE}own", RegisteredType(name="own", code="")))
+    await world.put((f"{keys.SPEC_RESOURCE_TYPE}own", RegisteredType(name="own", code="")))
     for group, node in (("web", 1), ("idle", 1), ("spare", 2), ("far", 3)):
         await world.assign(group, node, cause="created")
         await world.report_desired_states(group)
     suspicion = SuspicionRecord(id="m", author=1, epoch=1)
-    await world.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=suspicion)))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=suspicion)))
 
 
 GROUPS = {"web": ("addr", "site"), "idle": ("one", "two"), "spare": ("three",), "far": ("four",)}

@@ -109,9 +109,9 @@ def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) ->
         line.run(*shlex.split(change))
     call = FenceAttempt(at="2027-01-15T08:00:00Z", device="pdu", action="off", succeeded=True, duration_ms=9, by=1)
     incident = Incident(
-        id="7", cause="node_lost", nodes=(2,), sentence="node2 failed: power", began_s=1.0, duration_ms=9
+        id="7", cause="node_lost", nodes=(2,), summary="node2 failed: power", began_s=1.0, duration_ms=9
     )
-    line.do(world.put((keys.fencing(3), FenceHistory(attempts=(call,))), (f"{keys.INCIDENT}7", incident)))
+    line.do(world.put((keys.fencing_history_key(3), FenceHistory(attempts=(call,))), (f"{keys.INCIDENT}7", incident)))
     line.do(world.assign("web", 1))
     line.do(world.report_desired_states("web"))
     line.do(add_past(world))

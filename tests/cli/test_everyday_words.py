@@ -13,7 +13,7 @@ from quorate.cli.main import main
 from quorate.cli.suggestions import EQUIVALENT_COMMANDS
 from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
-from quorate.model.cluster.membership import MemberRecord, NodeFailures
+from quorate.model.cluster.membership import MemberRecord, NodeFailureHistory
 from quorate.model.text.amounts import format_amount, parse_amount
 
 
@@ -145,11 +145,13 @@ def test_check_of_the_status_has_the_exit_statuses_of_a_plugin_of_nagios(line: C
 
 
 def test_clear_quarantine_says_if_there_was_none(line: CommandLine) -> None:
-    line.do(line.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over"))))
+    line.do(
+        line.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")))
+    )
     for count, said in (
         (1, "was not in quarantine"),
         (quarantine_threshold(line.world.view), "the quarantine has ended"),
     ):
-        failures = NodeFailures(last_counted="3.a", failures=(line.world.now_s,) * count)
+        failures = NodeFailureHistory(last_counted="3.a", failures=(line.world.now_s,) * count)
         line.do(line.world.put((f"{keys.NODE_FAILURES}3", failures)))
         assert said in line.run("node", "resume", "--from-quarantine", "node3")

@@ -10,7 +10,7 @@ from in_memory.command_line import CommandLine
 from in_memory.quiet_host import QuietHost
 
 from quorate.model.base import encode
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.host_connection import open_message
 from quorate.ports.secret_keys import SecretKeys
@@ -46,7 +46,7 @@ async def run_in_host(line: CommandLine, secret_keys: SecretKeys | None, state: 
     """Bring the resource online in a host until it reports this state. Log its messages as the service does."""
     (known,) = line.world.view.resources.values()
     host, kind, command = QuietHost(secret_keys), find_type(known.record.type), open_message(known.record)
-    instance = Instance(command, kind, complete_properties(kind.manifest, command.properties, command.secrets), host)
+    instance = Instance(command, kind, resolve_properties(kind.manifest, command.properties, command.secrets), host)
     await instance.open()
     instance.handle_event(phases.OnlineRequested())
     await host.until_state(state)

@@ -40,8 +40,10 @@ def test_history_shows_how_the_moves_of_a_change_went(line: CommandLine) -> None
     line.run("group", "create", "web")
     (change,) = json.loads(line.run("history", "list", "--json"))["changes"]
     groups = (
-        MovedGroup(id="w", name="web", former=1, owner=2, outcome="online", duration_ms=2300),
-        MovedGroup(id="m", name="mail", former=1, owner=1, outcome="on_hold", why="no node is up", duration_ms=40_000),
+        MovedGroup(id="w", name="web", previous_owner=1, owner=2, outcome="online", duration_ms=2300),
+        MovedGroup(
+            id="m", name="mail", previous_owner=1, owner=1, outcome="on_hold", why="no node is up", duration_ms=40_000
+        ),
     )
     moves = PlannedMoves(revision=change["revision"], groups=groups, more_groups=3)
     line.do(line.world.put((f"{keys.PLANNED_MOVES}{change['revision']}", moves)))

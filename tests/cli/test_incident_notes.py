@@ -11,8 +11,8 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.monitoring.incident import Incident, IncidentNote
 
-FIRST = Incident(id="55", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=900)
-NEWEST = replace(FIRST, id="140", sentence="node3 failed")
+FIRST = Incident(id="55", cause="node_lost", nodes=(2,), summary="node2 failed", began_s=1.0, duration_ms=900)
+NEWEST = replace(FIRST, id="140", summary="node3 failed")
 
 
 def test_note_is_shown_with_its_author_and_time_and_recorded_in_the_history(line: CommandLine) -> None:

@@ -26,7 +26,7 @@ def test_groups_and_resources_are_listed_by_a_part_of_their_names(line: CommandL
 
 def test_only_the_newest_incidents_are_listed_with_a_limit(line: CommandLine) -> None:
     for number in (1, 2):
-        incident = Incident(id=str(number), cause="node_lost", began_s=1.0, duration_ms=1, nodes=(1,), sentence="x")
+        incident = Incident(id=str(number), cause="node_lost", began_s=1.0, duration_ms=1, nodes=(1,), summary="x")
         line.do(line.world.put((f"{keys.INCIDENT}{number}", incident)))
     found = json.loads(line.run("incident", "list", "--limit", "1", "--json"))
     assert ([one["id"] for one in found["incidents"]], found["total"]) == (["2"], 2)

@@ -12,7 +12,7 @@ from quorate.core.membership.node_deletion import cleanup_writes
 from quorate.model.base import decode
 from quorate.model.records import Put
 from quorate.model.resources.node_check import NodeCheck, PreflightResult
-from quorate.model.resources.node_values import values_on
+from quorate.model.resources.node_values import effective_values
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.host_connection import RelatedNames, open_message
 from quorate.schema.can_run import CanRunRequest
@@ -87,7 +87,7 @@ def test_finding_of_a_node_names_its_own_value(line: CommandLine) -> None:
     values = {"script": "/a", "script@NODE2": "/b", "user": "root"}
     request = CanRunRequest(type="generic_script", properties={**values})
     question, asked = build_preflight_request(line.world, request)
-    scripts = {node.node: values_on(question.properties, node.name)["script"] for node in asked}
+    scripts = {node.node: effective_values(question.properties, node.name)["script"] for node in asked}
     answers = {
         node: PreflightResult(checks=(NodeCheck(code="found", words=f"{script} is installed", passed=script == "/a"),))
         for node, script in scripts.items()

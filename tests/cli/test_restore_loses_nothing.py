@@ -15,7 +15,7 @@ from quorate.control.execution.specs import spec_class_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.common_properties import NODE
+from quorate.model.common_properties import NODE_SCHEMA
 from quorate.model.quorum.configuration import QuorumSpec
 
 SPECIFICATIONS = [key for name, key in vars(keys).items() if name.startswith("SPEC_")]
@@ -68,7 +68,7 @@ def test_restore_reads_all_specifications_and_this_test_has_each_reference_to_a_
     records = (found[1] for found in map(spec_class_of, SPECIFICATIONS) if found is not None)
     fields = {field.name for record in records for field in msgspec.structs.fields(record) if field.type is not bool}
     needed = {name for name in fields if re.search(r"(nodes|owners|plugs)$", name)}
-    needed |= {one.name for one in NODE.settable}
+    needed |= {one.name for one in NODE_SCHEMA.settable}
     assert {name for name in needed if f"{name}:" not in FILE} == {"weight"}
 
 

@@ -12,7 +12,7 @@ from quorate.control.groups.group import start_group
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 
 
 def test_upgrade_runs_the_command_for_each_node_and_ends_with_the_coordinator(line: CommandLine) -> None:
@@ -53,7 +53,9 @@ def test_upgrade_that_stops_early_does_not_name_the_whole_limit(line: CommandLin
         """Answer the request as a node that keeps its version."""
         while not (request := pending_upgrade(line.world.view, 1)):
             await line.world.events.wait_for_change()
-        await line.world.put((keys.status(1, "software"), Software(upgrade=request, upgrade_problem="no room")))
+        await line.world.put(
+            (keys.node_status_key(1, "software"), SoftwareInfo(upgrade=request, upgrade_problem="no room"))
+        )
 
     answering = asyncio.run_coroutine_threadsafe(refuse(), line.loop)
     told = line.run("cluster", "upgrade", "--in-place", "--command", "true", "--node", "node1", status=2)
@@ -86,7 +88,7 @@ def test_reboot_drains_the_node_first_and_resumes_it_when_it_is_back(line: Comma
     async def return_after_the_drain() -> None:
         while not line.world.view.node_intent(2).drain:
             await line.world.events.wait_for_change()
-        await line.world.put((keys.member(2), MemberRecord(node=2, state="up", incarnation="2.b")))
+        await line.world.put((keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.b")))
 
     returning = asyncio.run_coroutine_threadsafe(return_after_the_drain(), line.loop)
     line.run("cluster", "upgrade", "--command", "true", "--node", "node2", "--reboot", f"touch {line.root}/{{node}}")

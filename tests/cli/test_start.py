@@ -45,7 +45,7 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
         group, (resource,) = made.world.group_id("web"), made.world.view.resources
         failed = ResourceStatus(state="failed", detail=HOSTILE)
         status = GroupStatus(group=group, incarnation="1.a", number=1, resources={resource: failed})
-        made.do(made.world.put((keys.status_group(1, group), status)))
+        made.do(made.world.put((keys.group_status_key(1, group), status)))
         yield made
 
 

@@ -37,7 +37,8 @@ def test_cluster_stop_names_nodes_that_are_still_up_when_the_answering_node_ends
         while not all(world.view.node_intent(node).stopping for node in (1, 2, 3)):
             await world.events.wait_for_change()
         left = [
-            (keys.member(n), MemberRecord(node=n, state="down", incarnation=f"{n}.a", proof="ended")) for n in (1, 2)
+            (keys.member_key(n), MemberRecord(node=n, state="down", incarnation=f"{n}.a", proof="ended"))
+            for n in (1, 2)
         ]
         await world.put(*left)
         world.events.close()  # as the service of this node does when it ends

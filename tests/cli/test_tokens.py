@@ -16,7 +16,7 @@ from quorate.control.nodes.join import check_token, enroll_node, token_key
 from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.cluster.enrolment import EnrolmentRequest, TokenRecord
-from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE
 from quorate.model.problems import Refused
 from quorate.model.records import Put
 from quorate.model.security.shared_keys import KeyRotation
@@ -116,7 +116,7 @@ def test_token_is_read_from_standard_input_or_a_file(tmp_path: Path, command: tu
 def test_token_is_outdated_after_the_shared_keys_were_replaced(line: CommandLine) -> None:
     """The token names a certificate authority that the nodes no longer have."""
     line.run("token", "create", "--quiet")
-    line.do(line.world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done"))))
+    line.do(line.world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done"))))
     line.run("token", "create", "--quiet")
     assert sorted(token["state"] for token in listed(line)) == ["open", "outdated"]
 
@@ -128,8 +128,8 @@ def test_repeated_request_to_join_gets_no_keys_that_were_made_after_the_token(li
     request = EnrolmentRequest(
         secret=secret,
         version="",
-        release=RELEASE,
-        lowest_release=LOWEST_RELEASE,
+        release=PROTOCOL_RELEASE,
+        lowest_release=MIN_COMPATIBLE_RELEASE,
         name="node4",
         certificate_request="",
         networks={"a": "127.0.1.4/24", "b": "127.0.2.4/24"},
@@ -145,7 +145,7 @@ def test_repeated_request_to_join_gets_no_keys_that_were_made_after_the_token(li
         return line.do(joining).node.node
 
     assert join() == join() == 4, "a machine asks again if the answer was lost"
-    line.do(world.put((keys.KEY_CHANGE, KeyRotation(number=2))))
+    line.do(world.put((keys.KEY_ROTATION, KeyRotation(number=2))))
     with pytest.raises(Refused, match="already used"):
         join()
 
@@ -156,7 +156,7 @@ def test_nobody_can_join_with_an_outdated_token(line: CommandLine) -> None:
     key = token_key(decode_token(word).secret.hex())
     stored = line.do(line.world.store.read(keys=(key,))).get(key)
     check_token(line.world.view, stored, "node", "a-hash")
-    line.do(line.world.put((keys.KEY_CHANGE, KeyRotation(number=2))))
+    line.do(line.world.put((keys.KEY_ROTATION, KeyRotation(number=2))))
     with pytest.raises(Refused) as caught:
         check_token(line.world.view, stored, "node", "a-hash")
     assert [problem.code for problem in caught.value.problems] == ["token_older_than_keys"]

@@ -45,7 +45,7 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
         (program,) = made.world.view.resources_of[db]
         failed = ResourceStatus(state="failed", detail=HOSTILE)
         status = GroupStatus(group=db, incarnation="2.a", number=1, resources={program: failed})
-        made.do(made.world.put((keys.status_group(2, db), status)))
+        made.do(made.world.put((keys.group_status_key(2, db), status)))
         yield made
 
 
@@ -120,7 +120,9 @@ async def test_suspended_group_has_its_cause_in_its_row(line: CommandLine) -> No
 async def test_failed_check_is_shown_as_a_risk(line: CommandLine) -> None:
     failed = CheckReport(incarnation="2.a", state="failed", problem="no answer")
     async with person(line) as ann:
-        line.do(line.world.put((keys.SPEC_CHECK + "gw", CheckSpec(name="gw")), (keys.status_check(2, "gw"), failed)))
+        line.do(
+            line.world.put((keys.SPEC_CHECK + "gw", CheckSpec(name="gw")), (keys.check_status_key(2, "gw"), failed))
+        )
         await ann.sees("▲ Check gw has failed on node2")
 
 
@@ -241,7 +243,7 @@ async def test_screen_of_a_node_without_a_majority_shows_the_past(line: CommandL
     async with person(line) as ann:
         for node in (2, 3):
             lost = MemberRecord(node=node, state="down", incarnation=f"{node}.a")
-            line.do(line.world.put((keys.member(node), lost)))
+            line.do(line.world.put((keys.member_key(node), lost)))
         await ann.sees("node1 has no majority, and what you see is ", "◌ was online")
 
 

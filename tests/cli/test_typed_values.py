@@ -13,9 +13,9 @@ from in_memory.command_line import CommandLine
 
 from quorate.cli.main import main
 from quorate.cli.noun import PropertyCommand
-from quorate.model.common_properties import CLASSES
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.resources.dependency import parse_dependency
-from quorate.model.resources.properties import parse_value, with_unit
+from quorate.model.resources.properties import format_property_value, parse_property_value
 
 ADDRESS = ("resource", "create", "address", "--group", "web", "--type", "ip_address")
 FILE = """
@@ -41,11 +41,13 @@ def properties(page: str) -> dict[str, str]:
 
 
 def test_every_shown_time_size_and_word_can_be_typed() -> None:
-    for definition in (one for kind in CLASSES.values() for one in kind.settable):
+    for definition in (one for kind in PROPERTY_SCHEMAS.values() for one in kind.settable):
         numbers = [number for number, _ in definition.named_numbers]
         numbers += [int(limit) for limit in (definition.minimum, definition.maximum) if limit and definition.unit]
         for number in numbers:
-            assert parse_value(definition, with_unit(definition, number)) == number, definition.name
+            assert parse_property_value(definition, format_property_value(definition, number)) == number, (
+                definition.name
+            )
 
 
 @pytest.mark.parametrize(

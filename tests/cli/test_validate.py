@@ -46,7 +46,7 @@ def test_machine_that_does_not_answer_fails_the_validation_and_is_named(tmp_path
 
 def test_running_cluster_is_checked_without_names(tmp_path: Path) -> None:
     with command_line(tmp_path) as line:
-        line.do(line.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
+        line.do(line.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
         report = json.loads(line.run("validate", "--json"))
         text = line.run("validate")
         FilePaths(tmp_path).heartbeat_key.unlink()

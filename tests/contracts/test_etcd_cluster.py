@@ -18,7 +18,7 @@ from quorate.adapters.etcd.errors import NoResponse, Refused
 from quorate.adapters.etcd.messages import Member, WatchCreateRequest
 from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.model.records import Absent, Delete, Put
+from quorate.model.records import Delete, KeyAbsent, Put
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
 
 pytestmark = pytest.mark.etcd
@@ -44,7 +44,7 @@ async def write_once(store: EtcdStore, key: str) -> None:
     """Write a key, and repeat this until it is certain that one attempt was successful."""
     while True:
         try:
-            await store.commit([Absent(key)], [Put(key, b"")])
+            await store.commit([KeyAbsent(key)], [Put(key, b"")])
         except (StoreUnavailable, OutcomeUnknown):
             await asyncio.sleep(0.02)
         else:
@@ -148,7 +148,7 @@ async def test_writes_use_another_member_after_a_write_without_an_answer(three: 
         store = EtcdStore(etcd_client)
         three.pause(own)
         with pytest.raises(OutcomeUnknown):
-            await store.commit([Absent("/k/1")], [Put("/k/1", b"")])
+            await store.commit([KeyAbsent("/k/1")], [Put("/k/1", b"")])
         await write_once(store, "/k/2")
         three.resume(own)
 

@@ -16,7 +16,7 @@ from servers.etcd_members import EtcdMembers, running_members
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.messages import StatusResponse
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.model.records import Position, Put
+from quorate.model.records import Put, StorePosition
 from quorate.node.tasks.compaction import (
     RETENTION_S,
     CompactionTask,
@@ -69,7 +69,7 @@ async def etcd_client(members: EtcdMembers) -> AsyncIterator[EtcdClient]:
 def keeper(etcd_client: EtcdClient, revision: int, *, leads: bool = True) -> CompactionTask:
     context = GivenContext(etcd_client=etcd_client)
     context.is_coordinator, context.urls = leads, {}
-    context.view.apply(Position(1, revision), ())
+    context.view.apply(StorePosition(1, revision), ())
     return CompactionTask(context)
 
 

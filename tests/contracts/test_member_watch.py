@@ -18,7 +18,7 @@ from quorate.control.execution.executor import wait_for_cache
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import Put
 from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.member_health import COMPARE_SOON_S, QUIET_INTERVAL_S, MemberHealthTask
@@ -124,7 +124,9 @@ async def test_older_member_is_stopped_only_if_it_has_no_leader_at_that_moment(
             age = MemberAge(context, no_copy, listed)
             for _ in range(2):
                 age.record_progress(0xB1, 7, led=False)
-            newer = Heard(Peer(2, "2.a"), epoch=0, up=False, acting=False, silent=False, seen_log=MemberLog("b1", 70))
+            newer = Heard(
+                Peer(2, "2.a"), epoch=0, up=False, acting=False, silent=False, seen_log=RaftLogPosition("b1", 70)
+            )
             context.report = dataclasses.replace(REPORT, heard=(newer,))
             await age.check()
             assert (EndProcess("etcd") in context.sent) != has_leader

@@ -17,7 +17,17 @@ from servers.tcp_proxy import TcpProxy
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.model.records import Absent, Delete, Equals, Guard, Put, Unchanged, WatchBatch, WatchEvent, Write
+from quorate.model.records import (
+    Delete,
+    Guard,
+    KeyAbsent,
+    KeyUnchanged,
+    Put,
+    ValueEquals,
+    WatchBatch,
+    WatchEvent,
+    Write,
+)
 from quorate.ports.store import Compacted, OutcomeUnknown, Store, StoreRefused, StoreUnavailable
 
 RETRY_FOR_S = 20.0
@@ -127,7 +137,7 @@ async def test_commit_that_changes_nothing_keeps_the_revision(world: World, pref
     nothing: list[tuple[list[Guard], list[Write]]] = [
         ([], [Delete(prefix + "none")]),
         ([], []),
-        ([Absent(prefix + "a")], [Put(prefix + "b", b"")]),
+        ([KeyAbsent(prefix + "a")], [Put(prefix + "b", b"")]),
     ]
     for guards, writes in nothing:
         answer = await world.store.commit(guards, writes)
@@ -148,17 +158,17 @@ async def test_deleted_key_that_is_written_again_gets_a_new_creation_revision(wo
 @pytest.mark.conformance("DB-04")
 async def test_commit_writes_nothing_unless_all_its_guards_are_met(world: World, prefix: str) -> None:
     revision = await put(world.store, prefix + "a", b"1")
-    held: list[Guard] = [Absent(prefix + "b"), Unchanged(prefix + "a", revision), Equals(prefix + "a", b"1")]
+    held: list[Guard] = [KeyAbsent(prefix + "b"), KeyUnchanged(prefix + "a", revision), ValueEquals(prefix + "a", b"1")]
     broken_ones: list[Guard] = [
-        Absent(prefix + "a"),
-        Unchanged(prefix + "a", revision - 1),
-        Equals(prefix + "a", b"2"),
+        KeyAbsent(prefix + "a"),
+        KeyUnchanged(prefix + "a", revision - 1),
+        ValueEquals(prefix + "a", b"2"),
     ]
     for broken in broken_ones:
         answer = await world.store.commit([*held, broken], [Put(prefix + "b", b"")])
         assert not answer.succeeded
         assert [(item.key, item.value) for item in answer.current] == [(prefix + "a", b"1")]
-    absent: list[Guard] = [Unchanged(prefix + "none", revision), Equals(prefix + "none", b"")]
+    absent: list[Guard] = [KeyUnchanged(prefix + "none", revision), ValueEquals(prefix + "none", b"")]
     for guard in absent:
         assert not (await world.store.commit([guard], [Put(prefix + "b", b"")])).succeeded
     answer = await world.store.commit(held, [Put(prefix + "b", b"2"), Delete(prefix + "a")])
@@ -192,7 +202,7 @@ async def test_no_increment_is_lost_when_clients_write_at_the_same_time(world: W
         while times:
             item = (await store.read(keys=[key])).items[0]
             new = Put(key, str(int(item.value) + 1).encode())
-            times -= (await store.commit([Unchanged(key, item.mod_revision)], [new])).succeeded
+            times -= (await store.commit([KeyUnchanged(key, item.mod_revision)], [new])).succeeded
 
     await asyncio.gather(*(increment(store, 8) for store in (world.store, world.other) for _ in range(3)))
     assert await value_of(world.store, key) == b"48"
@@ -323,7 +333,7 @@ async def test_request_can_be_executed_after_its_caller_has_given_up(world: Worl
     await world.store.read()
     world.delay_next_execution()
     with pytest.raises(OutcomeUnknown):
-        await world.store.commit([Absent(prefix + "a")], [Put(prefix + "a", b"late")], timeout_s=0.2)
+        await world.store.commit([KeyAbsent(prefix + "a")], [Put(prefix + "a", b"late")], timeout_s=0.2)
     assert await value_of(world.other, prefix + "a") is None
     await world.execute_delayed()
     assert await value_of(world.other, prefix + "a") == b"late"
@@ -333,8 +343,10 @@ async def test_deleting_the_guarded_key_prevents_the_late_execution_of_a_request
     mark = await put(world.store, prefix + "mark")
     world.delay_next_execution()
     with pytest.raises(OutcomeUnknown):
-        await world.store.commit([Unchanged(prefix + "mark", mark)], [Put(prefix + "declaration", b"")], timeout_s=0.2)
-    settled = await world.other.commit([Unchanged(prefix + "mark", mark)], [Delete(prefix + "mark")])
+        await world.store.commit(
+            [KeyUnchanged(prefix + "mark", mark)], [Put(prefix + "declaration", b"")], timeout_s=0.2
+        )
+    settled = await world.other.commit([KeyUnchanged(prefix + "mark", mark)], [Delete(prefix + "mark")])
     assert settled.succeeded
     await world.execute_delayed()
     assert await value_of(world.other, prefix + "declaration") is None

@@ -32,7 +32,7 @@ class Cluster:
 
     def __init__(self, *receivers: AlertReceiver) -> None:
         self.view, self.watch, self._ids = ClusterView(), AlertTracker(), count()
-        for receiver in receivers or (AlertReceiver(name="Ops", way="mail", target="ops@example.org"),):
+        for receiver in receivers or (AlertReceiver(name="Ops", mode="mail", target="ops@example.org"),):
             self.view.alert_receivers[receiver.name.casefold()] = Versioned(receiver, 1)
 
     def record(self, alert: Alert) -> None:
@@ -100,12 +100,12 @@ def test_next_coordinator_goes_on_with_the_same_alert_and_id() -> None:
 
 
 def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> None:
-    old = AlertReceiver(name="old", way="mail", target="a@b", since_s=0.0)
-    new = AlertReceiver(name="new", way="mail", target="a@b", since_s=500.0)
+    old = AlertReceiver(name="old", mode="mail", target="a@b", since_s=0.0)
+    new = AlertReceiver(name="new", mode="mail", target="a@b", since_s=500.0)
     cluster = Cluster(old, new)
-    lost = IncidentGroup(id="g", name="web", former=1, owner=0, outcome="on_hold")
+    lost = IncidentGroup(id="g", name="web", previous_owner=1, owner=0, outcome="on_hold")
     incident = Incident(
-        id="7", cause="node_lost", nodes=(1,), sentence="n1 failed", began_s=400.0, duration_ms=9, groups=(lost,)
+        id="7", cause="node_lost", nodes=(1,), summary="n1 failed", began_s=400.0, duration_ms=9, groups=(lost,)
     )
     cluster.view.incidents["7"] = Versioned(incident, 1)
     (alert,) = cluster.at(600.0)
@@ -117,15 +117,15 @@ def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> No
 
 
 def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> None:
-    incidents = AlertReceiver(name="incidents", way="mail", target="a@b", kinds=("incident",))
-    cluster = Cluster(incidents, AlertReceiver(name="all", way="mail", target="a@b"))
+    incidents = AlertReceiver(name="incidents", mode="mail", target="a@b", kinds=("incident",))
+    cluster = Cluster(incidents, AlertReceiver(name="all", mode="mail", target="a@b"))
     cluster.view.nodes[1] = Versioned(NodeSpec(node=1, name="n1"), 1)
     down, fragile = (
         replace(problem("node_not_up", Severity.WARNING), where="node.n1"),
         problem("store_no_further_loss", Severity.WARNING),
     )
     incident = Incident(
-        id="7", cause="node_lost", nodes=(1,), sentence="n1 failed; web moved", began_s=1.0, duration_ms=9
+        id="7", cause="node_lost", nodes=(1,), summary="n1 failed; web moved", began_s=1.0, duration_ms=9
     )
     cluster.view.incidents["7"] = Versioned(incident, 1)
     assert cluster.at(3.0, down, fragile)[0].consequences == ("web moved", fragile.what)
@@ -141,7 +141,7 @@ def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> No
 def test_failure_that_a_drill_has_caused_is_told_as_a_drill() -> None:
     cluster = Cluster()
     for own, node in (("7", 1), ("8", 2)):
-        incident = Incident(id=own, cause="node_lost", nodes=(node,), sentence="it failed", began_s=50.0, duration_ms=9)
+        incident = Incident(id=own, cause="node_lost", nodes=(node,), summary="it failed", began_s=50.0, duration_ms=9)
         cluster.view.incidents[own] = Versioned(incident, 1)
     cluster.view.drills["d"] = Versioned(
         Drill(id="d", kind="kill", node=2, requested_s=49.0, began_s=49.0, ended_s=70.0), 1
@@ -150,9 +150,9 @@ def test_failure_that_a_drill_has_caused_is_told_as_a_drill() -> None:
 
 
 def test_receivers_get_what_they_have_chosen() -> None:
-    severe = AlertReceiver(name="severe", way="mail", target="a@b", severity="error")
-    incidents = AlertReceiver(name="incidents", way="mail", target="a@b", kinds=("incident",))
-    everything = AlertReceiver(name="everything", way="mail", target="a@b")
+    severe = AlertReceiver(name="severe", mode="mail", target="a@b", severity="error")
+    incidents = AlertReceiver(name="incidents", mode="mail", target="a@b", kinds=("incident",))
+    everything = AlertReceiver(name="everything", mode="mail", target="a@b")
     cluster = Cluster(severe, incidents, everything)
     warned = problem("backup_late", Severity.WARNING)
     cluster.at(0.0, problem(), warned)

@@ -8,16 +8,16 @@ import pytest
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.records import Position, WatchEvent
+from quorate.model.records import StorePosition, WatchEvent
 
 PREFIXES = [key for name, key in vars(keys).items() if name.isupper() and isinstance(key, str) and key.endswith("/")]
-BY_NODE = {keys.MEMBER, keys.JOIN, keys.SPEC_NODE}
+BY_NODE = {keys.MEMBER, keys.JOIN_REQUEST, keys.SPEC_NODE}
 """A late response can still have such a key, so the view must know that it was deleted. Each node has one."""
-STATUSES = (keys.status_group(1, ""), keys.status_replica(1, ""), keys.status_check(1, ""))
+STATUSES = (keys.group_status_key(1, ""), keys.replica_status_key(1, ""), keys.check_status_key(1, ""))
 
 
 def write(view: ClusterView, key: str, value: bytes | None, revision: int) -> None:
-    view.apply(Position(1, revision), [WatchEvent(key, value, revision)])
+    view.apply(StorePosition(1, revision), [WatchEvent(key, value, revision)])
 
 
 @pytest.mark.parametrize("prefix", sorted({*PREFIXES, *STATUSES} - BY_NODE))

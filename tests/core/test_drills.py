@@ -19,11 +19,11 @@ from quorate.core.incidents.interruptions import EndedInterruption
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.drills import Drill, DrilledGroup, DrillKind
+from quorate.model.cluster.drills import Drill, DrillDowntime, DrillKind
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.cluster.membership import NodeFailures, SuspicionRecord, WatchdogStatus
+from quorate.model.cluster.membership import NodeFailureHistory, SuspicionRecord, WatchdogStatus
 from quorate.model.cluster.nodes import ClusterSpec, NodeIntent
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.monitoring.availability import Interruption
 
 BEGAN_S = 1000.0
@@ -36,7 +36,7 @@ def cluster() -> Cluster:
     """Three nodes that can restart. Group g works on node 1."""
     made = Cluster(3)
     made.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="x", quarantine_threshold=3))
-    made.put(keys.status(1, "software"), Software(can_restart=True))
+    made.put(keys.node_status_key(1, "software"), SoftwareInfo(can_restart=True))
     made.group()
     made.resource("r")
     made.assigned(1)
@@ -71,15 +71,15 @@ def test_drill_begins_only_if_the_whole_cluster_works_and_no_group_would_stay_of
 
 def test_failures_that_lead_to_no_quarantine_prevent_no_drill(cluster: Cluster) -> None:
     for failures in ((900.0,), (-5000.0, -4000.0)):
-        cluster.put(f"{keys.NODE_FAILURES}1", NodeFailures(failures=failures))
+        cluster.put(f"{keys.NODE_FAILURES}1", NodeFailureHistory(failures=failures))
         assert against(cluster, "kill") == []
 
 
 def test_node_is_not_killed_or_isolated_if_it_could_stay_away(cluster: Cluster) -> None:
-    cluster.put(keys.status(1, "software"), Software())
-    cluster.put(keys.status(1, "watchdog"), WatchdogStatus(incarnation="1.a", timeout_s=5.0))
-    cluster.put(f"{keys.NODE_FAILURES}1", NodeFailures(failures=(800.0, 900.0)))
-    cluster.put(f"{keys.SPEC_FENCE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"}))
+    cluster.put(keys.node_status_key(1, "software"), SoftwareInfo())
+    cluster.put(keys.node_status_key(1, "watchdog"), WatchdogStatus(incarnation="1.a", timeout_s=5.0))
+    cluster.put(f"{keys.NODE_FAILURES}1", NodeFailureHistory(failures=(800.0, 900.0)))
+    cluster.put(f"{keys.SPEC_FENCE_DEVICE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"}))
     known = ["drill_after_failures", "drill_fences_node"]
     assert against(cluster, "kill") == [*known, "node_cannot_restart", "drill_watchdog"]
     assert against(cluster, "isolate") == known
@@ -100,7 +100,7 @@ def test_drill_ends_when_the_cluster_works_again_and_its_result_has_the_times(cl
     done = with_drill_outcome(
         cluster.view, DRAIN, ending, (AWAY, EndedInterruption("g", earlier, BEGAN_S - 50)), BEGAN_S + 2
     )
-    assert (done.state, done.groups) == ("succeeded", (DrilledGroup(name="g", away_ms=3000),))
+    assert (done.state, done.groups) == ("succeeded", (DrillDowntime(name="g", downtime_ms=3000),))
     killed = replace(DRAIN, kind="kill")
     assert drill_outcome(cluster.view, killed, (), BEGAN_S + 2) is None, "the node was not killed yet"
     cluster.member(1, incarnation_id="b")
@@ -116,9 +116,9 @@ def test_drill_ends_when_the_cluster_works_again_and_its_result_has_the_times(cl
 def test_drill_is_stopped_and_undone_if_another_node_fails(cluster: Cluster) -> None:
     member = cluster.view.authority.members[3].record
     suspicion = SuspicionRecord(id="s", author=DRAIN.node, epoch=1)
-    cluster.put(keys.member(3), replace(member, suspicion=suspicion))
+    cluster.put(keys.member_key(3), replace(member, suspicion=suspicion))
     assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "an isolated node suspects the others"
-    cluster.put(keys.member(3), replace(member, suspicion=replace(suspicion, author=2)))
+    cluster.put(keys.member_key(3), replace(member, suspicion=replace(suspicion, author=2)))
     ending = drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 1)
     assert ending is not None
     assert (ending.state, ending.why) == (

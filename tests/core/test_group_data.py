@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.programs.group_data import apply_key_write
 from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model.problems import Problem
-from quorate.model.resources.group_data import MAX_KEYS, MAX_VALUE_BYTES, GroupData
+from quorate.model.resources.group_data import MAX_KEYS_PER_GROUP, MAX_VALUE_BYTES, GroupData
 
 
 def written(data: GroupData, name: str, value: bytes | None, condition: str = "", request: str = "") -> GroupData:
@@ -39,9 +39,9 @@ def test_repeated_request_changes_nothing_even_after_a_later_write() -> None:
 
 def test_group_cannot_store_more_than_its_quota() -> None:
     data = GroupData()
-    for number in range(MAX_KEYS):
+    for number in range(MAX_KEYS_PER_GROUP):
         data = written(data, f"k{number}", b"x")
-    assert len(data.writes) < MAX_KEYS
+    assert len(data.writes) < MAX_KEYS_PER_GROUP
     assert refused(data, "another") == "group_keys_full"
     assert written(data, "k0", b"y").keys["k0"].value == b"y"
     assert refused(GroupData(), "a", b"x" * (MAX_VALUE_BYTES + 1)) == "group_key_too_large"

@@ -9,7 +9,7 @@ from quorate.core.failover.leftovers import may_use_disk, misplaced_resources, r
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.maintenance import Maintenance
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 
 
 @pytest.fixture
@@ -41,7 +41,9 @@ def test_nothing_is_stopped_during_maintenance(cluster: Cluster) -> None:
 
 def test_report_of_a_node_counts_only_while_the_resource_should_not_run_there(cluster: Cluster) -> None:
     for node in (1, 2):
-        cluster.put(keys.status(node, "types"), TypesStatus(found={"link": "found", "deleted": "found"}))
+        cluster.put(
+            keys.node_status_key(node, "types"), ResourceTypesStatus(found={"link": "found", "deleted": "found"})
+        )
     assert [(spec.id, node) for spec, node, _ in misplaced_resources(cluster.view)] == [("link", 2)]
 
 

@@ -12,7 +12,7 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.resources.registered_type import RegisteredType
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 
 
 def test_node_that_cannot_use_a_type_cannot_own_its_group() -> None:
@@ -21,8 +21,8 @@ def test_node_that_cannot_use_a_type_cannot_own_its_group() -> None:
     cluster.resource("r", "g", type="static_site")
     cluster.group("other")
     cluster.resource("s", "other", type="ip_address")
-    status = TypesStatus(unusable={"static_site": "there is no such file"})
-    cluster.put(keys.status(2, "types"), status)
+    status = ResourceTypesStatus(unusable={"static_site": "there is no such file"})
+    cluster.put(keys.node_status_key(2, "types"), status)
 
     def against(group: str) -> list[tuple[int, str, str, str]]:
         found = rank_nodes(cluster.view, cluster.view.groups[group].record, "place").against
@@ -38,7 +38,9 @@ def test_different_versions_of_a_type_are_shown_but_do_not_prevent_a_move() -> N
     cluster.group("g")
     cluster.resource("r", "g", type="static_site")
     for node, version in ((1, "old"), (2, "new"), (3, "new")):
-        cluster.put(keys.status(node, "types"), TypesStatus(versions={"static_site": version, "other": "same"}))
+        cluster.put(
+            keys.node_status_key(node, "types"), ResourceTypesStatus(versions={"static_site": version, "other": "same"})
+        )
     (problem,) = type_version_warnings(cluster.view)
     assert (problem.code, problem.where) == ("type_versions_differ", "type.static_site")
     assert "old on n1; new on n2, n3" in problem.what
@@ -56,9 +58,11 @@ def test_node_owns_no_group_of_a_registered_type_until_it_has_a_version() -> Non
     cluster = Cluster(3)
     cluster.group("g")
     cluster.resource("r", "g", type="own")
-    cluster.put(keys.SPEC_TYPE + "own", RegisteredType(name="own", code=""))
-    cluster.put(keys.status(1, "types"), TypesStatus(versions={"own": "older"}, received={"own": "older"}))
-    cluster.put(keys.status(2, "types"), TypesStatus(versions={"own": "of its own file"}))
+    cluster.put(keys.SPEC_RESOURCE_TYPE + "own", RegisteredType(name="own", code=""))
+    cluster.put(
+        keys.node_status_key(1, "types"), ResourceTypesStatus(versions={"own": "older"}, received={"own": "older"})
+    )
+    cluster.put(keys.node_status_key(2, "types"), ResourceTypesStatus(versions={"own": "of its own file"}))
     found = rank_nodes(cluster.view, cluster.view.groups["g"].record, "place").against
     assert [(reason.node, reason.code) for reason in found] == [(3, "type_awaited")]
     assert missing_type_reason(cluster.view, 3, ["own"]) is None, (

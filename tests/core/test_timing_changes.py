@@ -16,10 +16,10 @@ from quorate.core.timings.member_timings import is_profile_applied, must_restart
 from quorate.core.timings.suspend_limits import suspend_obstacle, update_node_liveness
 from quorate.core.timings.timing_advice import short_lease_warnings, takeover_bound_s
 from quorate.model import keys
-from quorate.model.cluster.lapses import PAUSES_KEPT_S, LapsesStatus
+from quorate.model.cluster.lapses import PAUSE_RETENTION_S, LeaseExpiryStatus
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.quorum.store_member import MemberStatus
+from quorate.model.quorum.store_member import EtcdMemberStatus
 
 WALL_S = 1e9
 
@@ -30,8 +30,13 @@ def changing(previous: ProfileName, new: ProfileName, lease: Timings, *elections
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", profile=new, settled_profile=previous))
     for node, found_ms in enumerate(elections_ms, 1):
         cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
-        cluster.put(keys.member(node), with_lease_times(cluster.view.authority.members[node].record, lease.lease_times))
-        cluster.put(keys.status(node, "store"), MemberStatus(node=node, incarnation=f"{node}.a", election_ms=found_ms))
+        cluster.put(
+            keys.member_key(node), with_lease_times(cluster.view.authority.members[node].record, lease.lease_times)
+        )
+        cluster.put(
+            keys.node_status_key(node, "store"),
+            EtcdMemberStatus(node=node, incarnation=f"{node}.a", election_ms=found_ms),
+        )
     return cluster
 
 
@@ -88,10 +93,10 @@ def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> Non
     assert suspend_obstacle(view, "strict") == "the type of resource strict-program does not allow it"
 
 
-def written(cluster: Cluster, lapses: LeaseExpiryTracker, now: float) -> LapsesStatus:
+def written(cluster: Cluster, lapses: LeaseExpiryTracker, now: float) -> LeaseExpiryStatus:
     status = lapses.status(now, WALL_S + now)
     assert status is not None
-    cluster.put(keys.status(2, "lapses"), status)
+    cluster.put(keys.node_status_key(2, "lapses"), status)
     assert lapses.status(now, WALL_S + now) is None
     return status
 
@@ -149,4 +154,4 @@ def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() ->
     (advice,) = short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20)
     assert advice.what.startswith("node n2 stalled for 2.4 s (the longest of 2 times in 30 days); a lease of 4 s")
     assert short_lease_warnings(cluster.view, WIDE_TIMINGS, WALL_S + 20) == []
-    assert short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20 + PAUSES_KEPT_S) == []
+    assert short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20 + PAUSE_RETENTION_S) == []

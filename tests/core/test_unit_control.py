@@ -9,7 +9,7 @@ from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.choose import rank_nodes
 from quorate.model import keys
-from quorate.model.resources.units import UnitsStatus, UnitState, unit_of
+from quorate.model.resources.units import UnitsStatus, UnitState, unit_name_of_type
 
 
 @pytest.fixture
@@ -26,7 +26,7 @@ def report(cluster: Cluster, node: int, state: UnitState, *, incarnation: str = 
     """Report the state of the unit on a node, by default for the present incarnation of the node."""
     incarnation = incarnation or cluster.view.authority.members[node].record.incarnation
     status = UnitsStatus(node=node, incarnation=incarnation, units={"nginx.service": state})
-    cluster.put(keys.status(node, "units"), status)
+    cluster.put(keys.node_status_key(node, "units"), status)
 
 
 def waits_for(cluster: Cluster) -> tuple[int, str] | None:
@@ -36,7 +36,9 @@ def waits_for(cluster: Cluster) -> tuple[int, str] | None:
 
 
 def test_type_name_of_a_systemd_unit_names_the_service() -> None:
-    assert [unit_of(name) for name in ("systemd:nginx", "systemd:db@1.service", "ip_address", "my.module:Type")] == [
+    assert [
+        unit_name_of_type(name) for name in ("systemd:nginx", "systemd:db@1.service", "ip_address", "my.module:Type")
+    ] == [
         "nginx.service",
         "db@1.service",
         "",
@@ -73,6 +75,7 @@ def test_node_without_the_unit_cannot_own_the_group(cluster: Cluster) -> None:
 def test_group_requires_a_watchdog_if_any_node_reports_that_its_unit_needs_its_stop(cluster: Cluster) -> None:
     assert required_proof_level(cluster.view, "g") == "lease"
     cluster.put(
-        keys.status(3, "units"), UnitsStatus(node=3, incarnation="lost", needs_stop={"nginx.service": "uses docker"})
+        keys.node_status_key(3, "units"),
+        UnitsStatus(node=3, incarnation="lost", needs_stop={"nginx.service": "uses docker"}),
     )
     assert required_proof_level(cluster.view, "g") == "watchdog"

@@ -8,8 +8,8 @@ from in_memory.small_views import Cluster
 from quorate.control.queries.blocked import unmanaged_server_problems
 from quorate.core.group_run.unmanaged import LeaseValidity, unmanaged_obstacle, vm_action
 from quorate.model import keys
-from quorate.model.cluster.versions import OWN_SOFTWARE
-from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
+from quorate.model.resources.unmanaged import UnmanagedServer, UnmanagedServersStatus
 
 
 def cluster_with(kind: str) -> Cluster:
@@ -29,17 +29,19 @@ def test_machine_starts_after_each_node_of_this_release_has_looked_for_it() -> N
     cluster = cluster_with("virtual_machine")
     assert obstacle(cluster) is None
     for node in (1, 2):
-        cluster.put(keys.status(node, "software"), OWN_SOFTWARE)
+        cluster.put(keys.node_status_key(node, "software"), LOCAL_SOFTWARE_INFO)
     for incarnation, domain in (("2.before", "mail"), ("2.a", "previous domain"), ("2.a", "mail")):
         assert obstacle(cluster) == ("machine_not_checked", 2)
-        cluster.put(keys.status(2, "servers"), ServersStatus(incarnation=incarnation, guarded={"r": domain}))
+        cluster.put(
+            keys.node_status_key(2, "servers"), UnmanagedServersStatus(incarnation=incarnation, guarded={"r": domain})
+        )
     assert obstacle(cluster) is None
 
 
 @pytest.mark.parametrize(("kind", "is_rival"), [("virtual_machine", True), ("postgresql", True), ("postgresql", False)])
 def test_rival_prevents_a_start_while_its_node_is_up(kind: str, is_rival: bool) -> None:
     cluster, server = cluster_with(kind), UnmanagedServer(resource="r", what="it", command="kill", is_rival=is_rival)
-    cluster.put(keys.status(2, "servers"), ServersStatus(incarnation="2.a", running={"r": server}))
+    cluster.put(keys.node_status_key(2, "servers"), UnmanagedServersStatus(incarnation="2.a", running={"r": server}))
     assert obstacle(cluster) == (("runs_unmanaged", 2) if is_rival else None)
     assert [one.code for one in unmanaged_server_problems(cluster.view)] == ["unmanaged_server_runs"]
     cluster.member(2, up=False)

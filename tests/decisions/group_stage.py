@@ -27,14 +27,14 @@ from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.checks import CheckReport, CheckSpec
-from quorate.model.cluster.membership import FormingRecord
+from quorate.model.cluster.membership import ClusterFormationRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.common_properties import CLUSTER, GROUP, NODE, RESOURCE
+from quorate.model.common_properties import CLUSTER_SCHEMA, GROUP_SCHEMA, NODE_SCHEMA, RESOURCE_SCHEMA
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import UnitsStatus, UnitState
-from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceSpec
-from quorate.model.text.formatting import readable
+from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, Assignment, ResourceFlags, ResourceSpec
+from quorate.model.text.formatting import humanize_identifier
 from quorate.node.service.decisions.coordinator import NodeUptimes
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup
@@ -76,7 +76,7 @@ class GroupStage(Stage):
     # ---------------------------------------------------------------- given
 
     def new_node(self, name: str, rest: str = "") -> Iterable[str]:
-        fields = written_fields(NODE, rest)
+        fields = written_fields(NODE_SCHEMA, rest)
         number = int(name.removeprefix("n"))
         self.cluster.put(f"{keys.SPEC_NODE}{number}", NodeSpec(node=number, name=name, **fields))
         self.cluster.up(number)
@@ -90,17 +90,17 @@ class GroupStage(Stage):
     def cluster_set(self, rest: str) -> Iterable[str]:
         known = self.cluster.view.cluster
         assert known is not None
-        self.cluster.put(keys.SPEC_CLUSTER, replace(known.record, **written_fields(CLUSTER, rest)))
+        self.cluster.put(keys.SPEC_CLUSTER, replace(known.record, **written_fields(CLUSTER_SCHEMA, rest)))
         return self.settle()
 
     def group(self, name: str, rest: str = "") -> Iterable[str]:
-        """`on NODE` names the first owner. `offline` leaves the group offline. Properties are NAME=VALUE.
+        """`on NODE_SCHEMA` names the first owner. `offline` leaves the group offline. Properties are NAME=VALUE.
 
         `with A,B` names the resources, of which each depends on the one before.
         """
         on = re.search(r"\bon (\w+)", rest)
         preferred = re.search(r"\bpreferred_owners=(\S+)", rest)
-        fields = written_fields(GROUP, re.sub(r"\bpreferred_owners=\S+", "", rest))
+        fields = written_fields(GROUP_SCHEMA, re.sub(r"\bpreferred_owners=\S+", "", rest))
         request = NewGroup(
             name=name,
             preferred_owners=tuple(preferred.group(1).split(",")) if preferred else (),
@@ -120,7 +120,7 @@ class GroupStage(Stage):
         members = named.group(1).split(",") if named else [f"{name}-r"]
         for before, member in zip(["", *members], members, strict=False):
             spec = ResourceSpec(id=member, name=member, type="t", group=name, depends_on=((before,),) if before else ())
-            spec = replace(spec, can_have_copies=True) if "copies" in fields else spec
+            spec = replace(spec, can_be_cloned=True) if "copies" in fields else spec
             self.cluster.put(keys.SPEC_RESOURCE + member, spec)
         self.settle()
         if not re.search(r"\boffline\b", rest):
@@ -130,7 +130,7 @@ class GroupStage(Stage):
 
     def resource(self, name: str, group: str, rest: str = "") -> Iterable[str]:
         owners = re.search(r"\bpossible_owners=(\S+)", rest)
-        fields = written_fields(RESOURCE, re.sub(r"\bpossible_owners=\S+", "", rest))
+        fields = written_fields(RESOURCE_SCHEMA, re.sub(r"\bpossible_owners=\S+", "", rest))
         if owners:
             fields["possible_owners"] = tuple(self._number(one) for one in owners.group(1).split(","))
         known = self.cluster.view.resources.get(name)
@@ -184,7 +184,7 @@ class GroupStage(Stage):
             made = replace(made, tried_at_revision=view.position.revision)
         else:
             made = replace(made, state=state, problem="no answer", failing_since_revision=since)
-        self.cluster.put(keys.status_check(node, check), made)
+        self.cluster.put(keys.check_status_key(node, check), made)
         return self.settle()
 
     def stops_slowly(self, name: str) -> Iterable[str]:
@@ -227,7 +227,7 @@ class GroupStage(Stage):
 
     def locks(self, name: str, what: str) -> Iterable[str]:
         resource = self._resource(name)
-        self.cluster.flags[resource] = ResourceFlags(locked="it copies") if what == "locks" else NO_FLAGS
+        self.cluster.flags[resource] = ResourceFlags(locked="it copies") if what == "locks" else EMPTY_RESOURCE_FLAGS
         self.cluster.reports(resource, "online", "")
         return self.settle()
 
@@ -241,8 +241,8 @@ class GroupStage(Stage):
             if node not in missing:
                 self.cluster.up(node)
         epoch = self.cluster.view.authority.epoch
-        formed = FormingRecord(epoch=epoch, at_s=self.cluster.wall_s(), expected_nodes=tuple(missing))
-        self.cluster.put(keys.FORMED, formed)
+        formed = ClusterFormationRecord(epoch=epoch, at_s=self.cluster.wall_s(), expected_nodes=tuple(missing))
+        self.cluster.put(keys.CLUSTER_FORMATION, formed)
         return self.settle()
 
     def passes(self, amount: str, unit: str) -> Iterable[str]:
@@ -298,13 +298,13 @@ class GroupStage(Stage):
     def change(self, name: str, rest: str) -> Iterable[str]:
         if name in self.cluster.view.groups:
             known = self.cluster.view.groups[name]
-            self.cluster.put(keys.SPEC_GROUP + name, replace(known.record, **written_fields(GROUP, rest)))
+            self.cluster.put(keys.SPEC_GROUP + name, replace(known.record, **written_fields(GROUP_SCHEMA, rest)))
             return self.settle()
         if name in self.cluster.view.resources:
             return self.resource(name, "", rest)
         number = self._number(name)
         node = self.cluster.view.nodes[number]
-        self.cluster.put(f"{keys.SPEC_NODE}{number}", replace(node.record, **written_fields(NODE, rest)))
+        self.cluster.put(f"{keys.SPEC_NODE}{number}", replace(node.record, **written_fields(NODE_SCHEMA, rest)))
         return self.settle()
 
     def node_verb(self, name: str, what: str) -> Iterable[str]:
@@ -347,7 +347,7 @@ class GroupStage(Stage):
         """Return what the database records about the last change of the owner."""
         now = self.cluster.view.assignments[name].record
         view = self.cluster.view
-        previous = node_name(view, now.former) if now.former else "nobody"
+        previous = node_name(view, now.previous_owner) if now.previous_owner else "nobody"
         ago = _time(self.cluster.wall_s() - now.at_s)
         return [f"{name}: on {node_name(view, now.owner)}, before that on {previous}, {ago} ago, {now.cause}"]
 
@@ -426,10 +426,10 @@ class GroupStage(Stage):
             copies = describe_instances(view, view.groups[group].record, self.cluster.wall_s())
             troubles = "".join(f"; n{one.node}: {one.why}" for one in copies.nodes if one.copy and one.why)
             nodes = ",".join(f"n{node}" for node in copies.working) or "no node"
-            return f"{readable(state_of_group(view, group))}, works on {nodes}{troubles}"
+            return f"{humanize_identifier(state_of_group(view, group))}, works on {nodes}{troubles}"
         if known is None:
             return "nobody's"
-        words = f"{readable(state_of_group(view, group))} on {node_name(view, known.record.owner)}"
+        words = f"{humanize_identifier(state_of_group(view, group))} on {node_name(view, known.record.owner)}"
         spec = view.groups[group].record
         placement_state = PlacementState(view, self.cluster.wall_s())
         decision_time = NodeUptimes().decision_time(view, self.cluster.wall_s())

@@ -31,10 +31,10 @@ from quorate.model.cluster.membership import JoinRequest, SuspicionRecord
 from quorate.model.cluster.nodes import ClusterSpec, EvictedNode, NodeSpec
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem
-from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
 from quorate.model.records import Delete
-from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.probation import check_id_of
+from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Lag, ReplicaDetails, ReplicationRecord
 from quorate.model.resources.workload import ResourceFlags
 from quorate.node.tasks.alerts import build_message
@@ -66,7 +66,9 @@ class ReaderStage(GroupStage):
         super().__init__()
         self._read = read
         self.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="3b6bb8b8", time_zone="UTC"))
-        self.cluster.put(keys.SPEC_ALERT + "ops", AlertReceiver(name="ops", way="webhook", target="https://ops"))
+        self.cluster.put(
+            keys.SPEC_ALERT_RECEIVER + "ops", AlertReceiver(name="ops", mode="webhook", target="https://ops")
+        )
         self.cluster.watch = self._changed
         self._incidents, self._alerts, self._ids = IncidentRecorder(), AlertTracker(), itertools.count(1)
         self._names: dict[int, str] = {}
@@ -182,7 +184,9 @@ class ReaderStage(GroupStage):
         author = min(self.view.authority.up().keys() - set(map(self._number, lost)))
         for node in map(self._number, lost):
             suspicion = SuspicionRecord(id="s", author=author, epoch=1, silent_ms=500)
-            self.cluster.put(keys.member(node), replace(self.view.authority.members[node].record, suspicion=suspicion))
+            self.cluster.put(
+                keys.member_key(node), replace(self.view.authority.members[node].record, suspicion=suspicion)
+            )
         self.cluster.now += 1.0
         for name in lost:
             self.cluster.down(self._number(name))
@@ -202,7 +206,7 @@ class ReaderStage(GroupStage):
         record = EvictedNode(node=node, name=name, at="", at_s=self.cluster.wall_s(), author="ann")
         self._happens("evicted", name)
         self.cluster.commit((), node_deletion_writes(self.view, self.view.nodes[node].record, record, []))
-        self.cluster.commit((), [Delete(keys.KEY_CHANGE)])  # the keys were replaced
+        self.cluster.commit((), [Delete(keys.KEY_ROTATION)])  # the keys were replaced
         return self.settle()
 
     def cut_off(self, name: str) -> Iterable[str]:
@@ -238,7 +242,9 @@ class ReaderStage(GroupStage):
         return ()
 
     def check_fails(self, name: str, error: str) -> Iterable[str]:
-        result = CheckResult(check_id=check_id_of(self.view.resources[name].record), state="failed", problem=error)
+        result = HealthCheckResult(
+            check_id=health_check_digest(self.view.resources[name].record), state="failed", problem=error
+        )
         self.cluster.flags[name] = ResourceFlags(check=result)
         self.cluster.reports(name, "online", "")
         return self.settle()
@@ -259,7 +265,7 @@ class ReaderStage(GroupStage):
     def asks_to_join(self, name: str) -> Iterable[str]:
         node = self._number(name)
         self._happens("asks to join", name)
-        self.cluster.put(keys.JOIN + str(node), JoinRequest(node=node, incarnation=f"{node}.new"))
+        self.cluster.put(keys.JOIN_REQUEST + str(node), JoinRequest(node=node, incarnation=f"{node}.new"))
         return ()
 
     def all_start_again(self, missing: str) -> Iterable[str]:
@@ -278,10 +284,10 @@ class ReaderStage(GroupStage):
         node = self._number(name)
         if error:
             self._happens("misses the witness", name)
-        status = QuorumStatus(
+        status = QuorumStorageStatus(
             incarnation=self.cluster.incarnation(node), reached=not error, record_opened=not error, problem=error
         )
-        self.cluster.put(keys.status(node, "quorum"), status)
+        self.cluster.put(keys.node_status_key(node, "quorum"), status)
         return ()
 
     # ---------------------------------------------------------------- replicas

@@ -14,13 +14,13 @@ from decisions.written_fields import seconds, written_fields
 from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupController, TakeOffline, UpdateSpec
 from quorate.core.view.reasons import reason_sentence
 from quorate.model.base import replace
-from quorate.model.common_properties import RESOURCE
+from quorate.model.common_properties import RESOURCE_SCHEMA
 from quorate.model.resources.dependency import parse_dependency
-from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.probation import check_id_of, digest_of
+from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.probation import health_check_digest, settings_digest
 from quorate.model.resources.workload import (
     Assignment,
-    FailRequest,
+    FailResourceRequest,
     GroupIntent,
     GroupStatus,
     ResourceSpec,
@@ -64,7 +64,7 @@ class ResourceStage(Stage):
             fields["depends_on"] = parts
         if after:
             fields["starts_after"] = tuple(after.group(1).split(","))
-        fields |= written_fields(RESOURCE, rest)
+        fields |= written_fields(RESOURCE_SCHEMA, rest)
         known = self.members.get(name)
         made = known or ResourceSpec(id=name, name=name, type="t", group="g")
         self.members[name] = replace(made, **fields)
@@ -164,12 +164,12 @@ class ResourceStage(Stage):
         return self.settle()
 
     def asks_to_fail(self, name: str) -> Iterable[str]:
-        request = FailRequest(id=f"request {self.now}", number=self.assignment.number, author="ann")
+        request = FailResourceRequest(id=f"request {self.now}", number=self.assignment.number, author="ann")
         self.intent = replace(self.intent, fail={**self.intent.fail, name: request})
         return self.settle()
 
     def asks_to_restart(self, name: str) -> Iterable[str]:
-        request = FailRequest(id=f"request {self.now}", number=self.assignment.number, is_restart=True)
+        request = FailResourceRequest(id=f"request {self.now}", number=self.assignment.number, is_restart=True)
         self.intent = replace(self.intent, fail={**self.intent.fail, name: request})
         return self.settle()
 
@@ -182,11 +182,13 @@ class ResourceStage(Stage):
 
     def check(self, name: str, what: str) -> Iterable[str]:
         """The host reports that the check `passes`, or that it `has failed`: no time or try is left."""
-        run, check_id = self.run.resources[name], check_id_of(self.members[name])
-        result = CheckResult(check_id=check_id, state="passing", has_passed=True)
+        run, check_id = self.run.resources[name], health_check_digest(self.members[name])
+        result = HealthCheckResult(check_id=check_id, state="passing", has_passed=True)
         if what != "passes":
             has_passed = run.flags.check is not None and run.flags.check.has_passed
-            result = CheckResult(check_id=check_id, state="failed", problem="HTTP status 500", has_passed=has_passed)
+            result = HealthCheckResult(
+                check_id=check_id, state="failed", problem="HTTP status 500", has_passed=has_passed
+            )
         self.run.record_state(name, run.state, "", replace(run.flags, check=result))
         return self.settle()
 
@@ -206,7 +208,7 @@ class ResourceStage(Stage):
 
     def worked(self, name: str) -> Iterable[str]:
         """Some node has reported the resource online with these properties."""
-        self.proven_anywhere[name] = frozenset({digest_of(self.members[name])})
+        self.proven_anywhere[name] = frozenset({settings_digest(self.members[name])})
         return ()
 
     def properties(self, name: str, rest: str = "") -> Iterable[str]:

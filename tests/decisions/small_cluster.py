@@ -16,10 +16,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
-from quorate.model.records import Absent, Delete, Equals, Guard, Position, Unchanged, WatchEvent, Write
-from quorate.model.resources.clones import stored_id
+from quorate.model.records import Delete, Guard, KeyAbsent, KeyUnchanged, StorePosition, ValueEquals, WatchEvent, Write
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.replication import ReplicaStatus
-from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceState
+from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, Assignment, ResourceFlags, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.outputs import HostCommand
@@ -72,11 +72,11 @@ class SmallCluster:
         """Return True if the condition of a transaction is met."""
         known = self._revisions.get(guard.key, 0)
         match guard:
-            case Absent():
+            case KeyAbsent():
                 return not known
-            case Unchanged(mod_revision=revision):
+            case KeyUnchanged(mod_revision=revision):
                 return known == revision
-            case Equals():
+            case ValueEquals():
                 raise NotImplementedError
 
     def commit(self, guards: Iterable[Guard], writes: Iterable[Write]) -> None:
@@ -93,7 +93,7 @@ class SmallCluster:
             self._revisions[key] = self._revision
             if value is None:
                 del self._revisions[key]
-        self.view.apply(Position(1, self._revision), changes)
+        self.view.apply(StorePosition(1, self._revision), changes)
         if self.watch is not None:
             self.watch([key for key, _ in content])
 
@@ -120,7 +120,7 @@ class SmallCluster:
         incarnation, known = self.incarnation(node), self.view.authority.members.get(node)
         at_s = known.record.at_s if known is not None and known.record.state == state == "down" else self.wall_s()
         record = MemberRecord(node=node, state=state, incarnation=incarnation, proof=proof, at_s=at_s)  # type: ignore[arg-type]
-        self.put(keys.member(node), record)
+        self.put(keys.member_key(node), record)
 
     def _lead(self) -> None:
         leader = min(self._group_owners, default=0)
@@ -164,15 +164,15 @@ class SmallCluster:
     def _obey(self, node: int, group: str, command: Command) -> None:
         match command:
             case BringOnline(spec=spec):
-                own = stored_id(spec.id)
+                own = strip_instance_suffix(spec.id)
                 state = self.failing.get((own, node)) or self.failing.get((own, 0)) or "online"
                 detail = "" if state == "online" else self.errors.get(own, "it does not start")
-                self._host_reports(node, group, spec.id, state, detail, self.flags.get(spec.id, NO_FLAGS))
+                self._host_reports(node, group, spec.id, state, detail, self.flags.get(spec.id, EMPTY_RESOURCE_FLAGS))
             case TakeOffline(resource=resource) | ForceOffline(resource=resource) if resource in self.stuck:
-                self._host_reports(node, group, resource, "unable_to_stop", self.errors[resource], NO_FLAGS)
+                self._host_reports(node, group, resource, "unable_to_stop", self.errors[resource], EMPTY_RESOURCE_FLAGS)
             case TakeOffline(resource=resource) | ForceOffline(resource=resource):
                 self._host_reports(
-                    node, group, resource, "stopping" if resource in self.slow else "offline", "", NO_FLAGS
+                    node, group, resource, "stopping" if resource in self.slow else "offline", "", EMPTY_RESOURCE_FLAGS
                 )
             case UpdateSpec():
                 return
@@ -191,13 +191,13 @@ class SmallCluster:
             details=state.details,
             followers=tuple(state.followers),
         )
-        self.put(keys.status_replica(node, resource), status)
+        self.put(keys.replica_status_key(node, resource), status)
 
     def reports(self, resource: str, state: ResourceState, detail: str) -> None:
         """Let the host of a running resource report this state."""
         group = self.view.resources[resource].record.group
         owner = self.view.assignments[group].record.owner
-        self._host_reports(owner, group, resource, state, detail, self.flags.get(resource, NO_FLAGS))
+        self._host_reports(owner, group, resource, state, detail, self.flags.get(resource, EMPTY_RESOURCE_FLAGS))
 
     def _host_reports(
         self, node: int, group: str, own: str, state: ResourceState, detail: str, flags: ResourceFlags

@@ -5,7 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from quorate.model.common_properties import PropertyClass, fields_of, find_common, parse_common
+from quorate.model.common_properties import (
+    PropertySchema,
+    find_common_property,
+    parse_common_properties,
+    to_record_fields,
+)
 from quorate.model.resources.properties import PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 
@@ -17,11 +22,11 @@ def seconds(amount: str, unit: str) -> float:
     return float(amount) * UNITS[unit]
 
 
-def written_fields(kind: PropertyClass, text: str) -> dict[str, Any]:
+def written_fields(kind: PropertySchema, text: str) -> dict[str, Any]:
     """Return the fields of a record that the text sets. Every NAME=VALUE in the text must be a valid property."""
     values: dict[str, PropertyValue] = {}
     for key, word in re.findall(r"(\w+)=(\S+)", text):
-        definition = find_common(kind.settable, key)
+        definition = find_common_property(kind.settable, key)
         assert definition is not None, key
         if definition.kind is PropertyKind.STRINGS:
             values[key] = list(word.split(","))
@@ -29,6 +34,6 @@ def written_fields(kind: PropertyClass, text: str) -> dict[str, Any]:
             values[key] = int(word)
         else:
             values[key] = WORDS.get(word, float(word) if re.fullmatch(r"[\d.]+", word) else word)
-    read, problems = parse_common(kind, values, "properties")
+    read, problems = parse_common_properties(kind, values, "properties")
     assert not problems, problems
-    return dict(fields_of(kind, read))
+    return dict(to_record_fields(kind, read))

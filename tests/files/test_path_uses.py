@@ -15,10 +15,10 @@ from quorate.adapters.quorum_storage.directory import DirectoryStorage
 from quorate.files.path_rights import replaceable_path_problem, writable_code_problem, writable_file_problem
 from quorate.files.path_uses import path_checks
 from quorate.model.base import replace
-from quorate.model.common_properties import CLASSES
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.resources.properties import PATH_FORMS, PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
-from quorate.model.resources.resource_type import check_manifest, complete_properties
+from quorate.model.resources.resource_type import check_manifest, resolve_properties
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.quorum_storage import ClaimRefused, Progress
@@ -39,7 +39,7 @@ FREE_TEXTS = {
 
 def all_definitions() -> list[tuple[str, PropertyDefinition]]:
     private = [(name, one) for name in BUILT_IN for one in find_manifest(name).properties]
-    return private + [(kind.name, one) for kind in CLASSES.values() for one in kind.settable]
+    return private + [(kind.name, one) for kind in PROPERTY_SCHEMAS.values() for one in kind.settable]
 
 
 def test_every_property_that_can_hold_a_path_declares_its_use() -> None:
@@ -148,7 +148,7 @@ def test_change_warns_about_the_paths_that_root_would_use(
 
     (home.parent / "safe/wrapped").write_text(f"#!/usr/bin/env {home}/bin/run\n")
     manifest = find_manifest(kind)
-    values = complete_properties(manifest, {name: placed(value) for name, value in given.items()})
+    values = resolve_properties(manifest, {name: placed(value) for name, value in given.items()})
     assert [check.property for check in path_checks(manifest.properties, values) if not check.passed] == unsafe
     apply_warns = bool(set(unsafe) - {"mount_point", "working_folder"})
     assert (InstalledTypes().violation(kind, "name", values) is not None) == apply_warns
@@ -215,7 +215,7 @@ async def test_root_starts_no_program_whose_code_a_user_can_replace(home: Path, 
 
 @pytest.mark.root
 async def test_root_runs_no_alert_command_that_a_user_can_replace(home: Path, tmp_path: Path) -> None:
-    receiver = AlertReceiver(name="pager", way="command", target=f"{home}/bin/run", user="root")
+    receiver = AlertReceiver(name="pager", mode="command", target=f"{home}/bin/run", user="root")
     message = AlertMessage(id="1", state="began", cluster="c", severity="error", kind="k", what="w", at="", text="")
     assert "user nobody can change" in await RealAlertSender().send(receiver, {}, message)
     assert not (tmp_path / "ran").exists()

@@ -45,10 +45,10 @@ from quorate.importers.pacemaker import import_pacemaker
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.history.changes import MAX_VALUES_BYTES, Edit, PastValues, pack, unpack
+from quorate.model.history.changes import MAX_COMPRESSED_BYTES, ChangeValues, KeyEdit, pack_edits, unpack_edits
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import GroupSpec
-from quorate.model.security.secret import Secret, fence_binding
+from quorate.model.security.secret import Secret, fence_associated_data
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import CertificateSigner
@@ -173,12 +173,12 @@ def read_connection(data: bytes) -> None:
 
 KEY: Final = bytes(encryption.KEY_BYTES)
 KEYS: Final = encryption.read_keyring_text(f"{PASS_PHRASE_KEY} {KEY.hex()}\n")
-PASSWORD: Final = fence_binding("pdu", "passwd")
+PASSWORD: Final = fence_associated_data("pdu", "passwd")
 
 
 def restore_password(secret: Secret) -> None:
     """Restore a fence device with this encrypted password from a backup, and decrypt the password for the agent."""
-    contents, key = BackupContents(), f"{keys.SPEC_FENCE}pdu"
+    contents, key = BackupContents(), f"{keys.SPEC_FENCE_DEVICE}pdu"
     contents.fences[key] = FenceDevice(name="pdu", agent="fence_apc", plugs={}, secrets={"passwd": secret})
     problems = restore_secrets(ClusterView(), contents, KEYS, KEYS, preview=False)
     if has_errors(problems):
@@ -187,7 +187,7 @@ def restore_password(secret: Secret) -> None:
 
 
 HELD: Final = {"kind": "process", "pid": 7, "start_time_ticks": 9}
-EDITS: Final = (Edit(key="spec/group/g", before={"name": "web"}, after={"name": "db", "preferred_owners": [1, 2]}),)
+EDITS: Final = (KeyEdit(key="spec/group/g", before={"name": "web"}, after={"name": "db", "preferred_owners": [1, 2]}),)
 PARSERS: Final = {
     "configuration file": Parser(
         lambda data: read_configuration(data.decode()),
@@ -253,13 +253,16 @@ PARSERS: Final = {
         max_bytes=1 << 20,
     ),
     "former values": Parser(
-        lambda data: unpack(decode(data, PastValues), "it"),
-        (encode(pack(EDITS)), encode(PastValues(packed=zlib.compress(encode(EDITS))))),
+        lambda data: unpack_edits(decode(data, ChangeValues), "it"),
+        (encode(pack_edits(EDITS)), encode(ChangeValues(packed=zlib.compress(encode(EDITS))))),
         (CorruptData,),
-        max_bytes=MAX_VALUES_BYTES,
+        max_bytes=MAX_COMPRESSED_BYTES,
     ),
     "compressed former values": Parser(
-        lambda data: unpack(PastValues(packed=zlib.compress(data, 1)), "it"), (encode(EDITS),), (CorruptData,), 1 << 20
+        lambda data: unpack_edits(ChangeValues(packed=zlib.compress(data, 1)), "it"),
+        (encode(EDITS),),
+        (CorruptData,),
+        1 << 20,
     ),
     "changes in the database": Parser(
         read_watch,

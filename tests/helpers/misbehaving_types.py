@@ -14,7 +14,7 @@ from typing import ClassVar
 
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
-from quorate.model.resources.resource_type import Characteristic, Manifest
+from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program, RunningProgram
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Json, ResourceFailed, ResourceType
@@ -320,7 +320,7 @@ class HearsEverything(WellBehaved):
         separate_monitor=False,
         properties=(PropertyDefinition(name="file", kind=PropertyKind.STRING, words="a path", default=""),),
         handle_kinds=("process",),
-        characteristics=Characteristic.DELETE_REQUIRES_ALL_NODES.value,
+        characteristics=TypeCharacteristic.DELETE_REQUIRES_ALL_NODES.value,
     )
 
     def _heard(self, what: str) -> None:

@@ -25,7 +25,7 @@ from quorate.lab import backends, machine_disk
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET
-from quorate.model.cluster.versions import RELEASE, VERSION
+from quorate.model.cluster.versions import PROTOCOL_RELEASE, VERSION
 from quorate.schema.groups import NewGroup
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
@@ -130,7 +130,7 @@ def test_joining_node_is_admitted_after_the_proposed_wait(cluster: Cluster) -> N
 
 def test_node_with_an_older_release_is_admitted_with_the_proposed_version(cluster: Cluster) -> None:
     stop(cluster, "node3")
-    machine, older = cluster.lab.machine("node3"), other_release(cluster, RELEASE - 1)
+    machine, older = cluster.lab.machine("node3"), other_release(cluster, PROTOCOL_RELEASE - 1)
     backends.start(cluster.lab.backend, machine, (*older, "node", "run"), cluster.lab.directory / "older_release.log")
 
     def install() -> None:
@@ -383,7 +383,7 @@ def test_reinstalled_machine_joins_after_the_proposed_eviction_and_version(clust
     (evict, *_) = commands_in(said)
     execute(cluster, "node1", evict)
     until("the lost node is evicted", lambda: state(cluster, "node3") == "", TIMEOUT_S)
-    status, said = join(cluster, "node3", program=other_release(cluster, RELEASE + 2))
+    status, said = join(cluster, "node3", program=other_release(cluster, PROTOCOL_RELEASE + 2))
     assert (status, f"as on the other nodes: {VERSION}" in said) == (2, True), said
     status, said = join(cluster, "node3")
     assert status == 0, said

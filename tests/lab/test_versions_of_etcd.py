@@ -14,7 +14,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.adapters.etcd.program import find_binary
 from quorate.lab.scenario import group_processes
-from quorate.model.quorum.etcd_versions import numbers
+from quorate.model.quorum.etcd_versions import parse_etcd_version
 from quorate.node.etcd.release_check import version_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(500)]
@@ -40,7 +40,9 @@ def versions(cluster: Cluster) -> set[str]:
 
 def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one(tmp_path: Path) -> None:
     old, new, too_new = find_binary(os.environ), bundled_etcd(), tmp_path / "etcd"
-    assert numbers(version_of(old)) < numbers(version_of(new)), "this test needs an etcd older than the bundled one"
+    assert parse_etcd_version(version_of(old)) < parse_etcd_version(version_of(new)), (
+        "this test needs an etcd older than the bundled one"
+    )
     too_new.write_text("#!/bin/sh\necho etcd Version: 3.6.14\n")
     too_new.chmod(0o755)
     with namespaced("versions", 3) as scenario:
@@ -71,5 +73,5 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
             scenario.cli(1, "cluster", "upgrade", "--in-place", "--command", "true")
             assert versions(cluster) == {version_of(new)}
             assert (logs.stops(), group_processes(lab, lab.machine(PREFERRED_NODE))) == ([], programs)
-        if numbers(version_of(old))[:2] < numbers(version_of(new))[:2]:
+        if parse_etcd_version(version_of(old))[:2] < parse_etcd_version(version_of(new))[:2]:
             assert_refused(old)

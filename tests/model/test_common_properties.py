@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.model.common_properties import CLASSES, parse_common
+from quorate.model.common_properties import PROPERTY_SCHEMAS, parse_common_properties
 
 
 @pytest.mark.parametrize(
@@ -16,13 +16,13 @@ from quorate.model.common_properties import CLASSES, parse_common
     ],
 )
 def test_choices_that_wsfc_numbers_can_be_given_by_number(kind: str, name: str, choices: tuple[str, ...]) -> None:
-    definition = next(d for d in CLASSES[kind].settable if name in {d.name, d.reference_alias})
+    definition = next(d for d in PROPERTY_SCHEMAS[kind].settable if name in {d.name, d.reference_alias})
     for number, choice in enumerate(choices):
         for given in (number, str(number), choice):
-            assert parse_common(CLASSES[kind], {name: given}, "") == ({definition.name: choice}, [])
+            assert parse_common_properties(PROPERTY_SCHEMAS[kind], {name: given}, "") == ({definition.name: choice}, [])
     for wrong in (len(definition.choices), -1, True, "x"):
-        assert parse_common(CLASSES[kind], {name: wrong}, "")[1]
+        assert parse_common_properties(PROPERTY_SCHEMAS[kind], {name: wrong}, "")[1]
 
 
 def test_choices_without_numbers_in_wsfc_are_refused_by_number() -> None:
-    assert parse_common(CLASSES["resource"], {"already_running_action": 0}, "")[1]
+    assert parse_common_properties(PROPERTY_SCHEMAS["resource"], {"already_running_action": 0}, "")[1]

@@ -7,12 +7,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorate.model.resources.dependency import (
-    Expression,
-    alternatives,
+    DependencyExpression,
     find_cycle,
     format_dependency,
+    optional_dependencies,
     parse_dependency,
-    providers,
+    referenced_resources,
 )
 
 names = st.from_regex(r"[A-Za-z0-9][A-Za-z0-9 ._-]{0,8}[A-Za-z0-9]", fullmatch=True)
@@ -20,7 +20,7 @@ parts = st.lists(names, min_size=1, max_size=3, unique=True).map(tuple)
 
 
 @given(st.lists(parts, max_size=4).map(tuple))
-def test_formatted_dependency_is_parsed_to_the_same_expression(expression: Expression) -> None:
+def test_formatted_dependency_is_parsed_to_the_same_expression(expression: DependencyExpression) -> None:
     assert parse_dependency(format_dependency(expression)) == (expression, ())
 
 
@@ -37,7 +37,7 @@ def test_formatted_dependency_is_parsed_to_the_same_expression(expression: Expre
     ],
 )
 @pytest.mark.conformance("DP-07")
-def test_dependency_can_combine_alternatives_with_and(text: str, expected: Expression) -> None:
+def test_dependency_can_combine_alternatives_with_and(text: str, expected: DependencyExpression) -> None:
     assert parse_dependency(text) == (expected, ())
 
 
@@ -85,7 +85,7 @@ def test_dependency_cycle_is_named_in_order() -> None:
 
 
 def test_each_provider_of_a_dependency_is_listed_once() -> None:
-    assert providers((("a", "b"), ("b", "c"))) == ("a", "b", "c")
+    assert referenced_resources((("a", "b"), ("b", "c"))) == ("a", "b", "c")
 
 
 def test_alternatives_need_no_parentheses_if_there_is_no_and() -> None:
@@ -94,5 +94,5 @@ def test_alternatives_need_no_parentheses_if_there_is_no_and() -> None:
 
 def test_resource_is_an_alternative_if_nothing_but_alternatives_need_it() -> None:
     names = {"north-name": (("north",), ("disk",)), "south-name": (("south",), ("disk",))}
-    found = alternatives({**names, "web": (("north-name", "south-name"), ("disk",))})
+    found = optional_dependencies({**names, "web": (("north-name", "south-name"), ("disk",))})
     assert found == {"north-name", "south-name", "north", "south"}

@@ -7,21 +7,21 @@ import pytest
 from quorate.model.problems import Problem, Refused
 from quorate.model.quorum.light_address import (
     AzureAddress,
-    LightAddress,
-    LightKind,
+    LightWitnessAddress,
+    LightWitnessKind,
     S3Address,
     ShareAddress,
-    parse_light_address,
+    parse_light_witness_address,
 )
 
 
-def problems(kind: LightKind, text: str) -> tuple[Problem, ...]:
+def problems(kind: LightWitnessKind, text: str) -> tuple[Problem, ...]:
     with pytest.raises(Refused) as caught:
-        parse_light_address(kind, text)
+        parse_light_witness_address(kind, text)
     return caught.value.problems
 
 
-GOOD: list[tuple[LightKind, str, LightAddress]] = [
+GOOD: list[tuple[LightWitnessKind, str, LightWitnessAddress]] = [
     ("share", "/mnt/witness", ShareAddress(path="/mnt/witness")),
     (
         "s3",
@@ -65,12 +65,12 @@ GOOD: list[tuple[LightKind, str, LightAddress]] = [
 
 @pytest.mark.parametrize(("kind", "text", "meant"), GOOD, ids=[text for _, text, _ in GOOD])
 def test_light_witness_address_is_read_and_completed_with_defaults(
-    kind: LightKind, text: str, meant: LightAddress
+    kind: LightWitnessKind, text: str, meant: LightWitnessAddress
 ) -> None:
-    assert parse_light_address(kind, text) == meant
+    assert parse_light_witness_address(kind, text) == meant
 
 
-BAD: list[tuple[LightKind, str, list[str]]] = [
+BAD: list[tuple[LightWitnessKind, str, list[str]]] = [
     ("share", "mnt/witness", ["light_address_relative"]),
     ("share", "s3://witnesses", ["light_address_relative"]),
     ("s3", "", ["light_address_form"]),
@@ -122,7 +122,7 @@ BAD: list[tuple[LightKind, str, list[str]]] = [
 
 @pytest.mark.parametrize(("kind", "text", "codes"), BAD, ids=[text[:60] for _, text, _ in BAD])
 def test_all_errors_of_a_light_witness_address_are_reported_at_once(
-    kind: LightKind, text: str, codes: list[str]
+    kind: LightWitnessKind, text: str, codes: list[str]
 ) -> None:
     found = problems(kind, text)
     assert [problem.code for problem in found] == codes
@@ -143,5 +143,5 @@ def test_error_about_an_unknown_option_suggests_the_nearest_known_one() -> None:
         ("azure", "azure://witnesses?account=contoso&sig=hunter2"),
     ],
 )
-def test_error_about_a_secret_in_an_address_does_not_repeat_the_secret(kind: LightKind, text: str) -> None:
+def test_error_about_a_secret_in_an_address_does_not_repeat_the_secret(kind: LightWitnessKind, text: str) -> None:
     assert "hunter2" not in repr(problems(kind, text))

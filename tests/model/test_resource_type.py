@@ -8,11 +8,11 @@ from quorate.model.problems import Refused
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import (
-    Characteristic,
     Manifest,
+    TypeCharacteristic,
     check_manifest,
     check_properties,
-    complete_properties,
+    resolve_properties,
 )
 from quorate.resources import generic_application, ip_address
 
@@ -118,10 +118,10 @@ def test_property_value_is_accepted_only_in_the_form_of_its_definition(
 
 
 def test_completed_properties_have_their_standard_names_and_defaults() -> None:
-    complete = complete_properties(MANIFEST, {"Path": "/x", "WordList": ["a"]})
+    complete = resolve_properties(MANIFEST, {"Path": "/x", "WordList": ["a"]})
     assert complete == {"path": "/x", "count": 3, "mode": "a", "pid": None, "words": ["a"]}
     with pytest.raises(Refused) as refused:
-        complete_properties(MANIFEST, {})
+        resolve_properties(MANIFEST, {})
     assert [problem.code for problem in refused.value.problems] == ["property_required"]
 
 
@@ -141,8 +141,8 @@ def test_remedy_for_a_missing_secret_is_an_option_that_the_command_line_accepts(
 
 
 def test_characteristics_of_a_resource_type_are_read_from_its_flags() -> None:
-    assert MANIFEST.has(Characteristic.SINGLE_GROUP_INSTANCE)
-    assert not MANIFEST.has(Characteristic.QUORUM)
+    assert MANIFEST.has(TypeCharacteristic.SINGLE_GROUP_INSTANCE)
+    assert not MANIFEST.has(TypeCharacteristic.QUORUM)
 
 
 def test_all_errors_in_the_manifest_of_a_resource_type_are_reported() -> None:

@@ -10,8 +10,8 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
-from quorate.model.security.secret_mask import MaskedStream, SecretMask, complete_lines
-from quorate.model.security.secret_rule import IN_URL, is_secret_name, secret_parts, secrets_in_text
+from quorate.model.security.secret_mask import MaskedStream, SecretMask, decode_complete_lines
+from quorate.model.security.secret_rule import URL_PASSWORD_LABEL, is_secret_name, secrets_in_text, substrings_to_mask
 
 
 def test_names_of_secrets_are_told_from_names_of_their_files() -> None:
@@ -29,7 +29,7 @@ def test_names_of_secrets_are_told_from_names_of_their_files() -> None:
         ("username=files%hush,ro", [("the password in username", "hush")]),
         ("user=%i https://example.org/?user=anna%40example.org", []),
         ("DSN=password=hush", [("password", "hush")]),
-        ("DB=postgres://app:p@ss@db:5432/x", [(IN_URL, "p@ss")]),
+        ("DB=postgres://app:p@ss@db:5432/x", [(URL_PASSWORD_LABEL, "p@ss")]),
         ("https://example.org:8443/a@b?token=hush&x=1", [("token", "hush")]),
         ("credentials=/etc/smb password=$PASSWORD use_password=true ssh://anna@server password=", []),
     ],
@@ -40,18 +40,18 @@ def test_secrets_are_found_in_options_and_addresses(text: str, found: list[tuple
 
 def test_each_part_of_a_secret_is_hidden_alone() -> None:
     entries = ["API_TOKEN=value", "DB=postgres://app:p%40ss@db/x", "HOOK=https://chat.example/T0/B1/xyz", "K=one\ntwo2"]
-    mask = SecretMask(secret_parts(entries, has_names=True))
+    mask = SecretMask(substrings_to_mask(entries, has_names=True))
     assert mask.mask("API_TOKEN=value value p%40ss p@ss /T0/B1/xyz two2") == "API_TOKEN=*** *** *** *** /*** ***"
 
 
 def test_short_secret_is_hidden_as_a_word_and_one_character_with_its_name() -> None:
-    mask = SecretMask(secret_parts(["PIN=123", "DEBUG=1", "EMPTY="], has_names=True))
+    mask = SecretMask(substrings_to_mask(["PIN=123", "DEBUG=1", "EMPTY="], has_names=True))
     assert mask.mask("pin 123, port 41234, code 1, DEBUG=1") == "pin ***, port 41234, code 1, ***"
 
 
 def test_secret_is_hidden_in_the_forms_that_libraries_print() -> None:
     secret = "k9?>  it's/\"ü\\>>?zq"
-    mask, data = SecretMask(secret_parts(secret)), secret.encode()
+    mask, data = SecretMask(substrings_to_mask(secret)), secret.encode()
     for form in (quote(secret), quote(secret, safe=""), quote_plus(secret), " ".join(secret.split())):
         assert mask.mask(form) == "***"
     for form in (repr(secret), json.dumps(secret), shlex.quote(secret)):
@@ -66,8 +66,8 @@ def test_cut_neither_shows_a_piece_of_a_secret_nor_confirms_a_guess(limit: int) 
     mask, other = SecretMask(["CORRECT HORSE"]), SecretMask(["another secret"])
     assert mask.mask_and_truncate("sent CORRECT HORSE today", limit).islower()
     data = b"one\nsent CORRECT HORSE today\ntwo"
-    assert complete_lines(data[:limit], limit) == "one\n…"
-    assert complete_lines(data[-limit:], limit, keep_tail=True) == "…two"
+    assert decode_complete_lines(data[:limit], limit) == "one\n…"
+    assert decode_complete_lines(data[-limit:], limit, keep_tail=True) == "…two"
     for guess in ("sent CORRECT… today", "sent …HORSE today", "sent CORRECT HORS? today"):
         assert mask.mask_and_truncate(guess, limit) == other.mask_and_truncate(guess, limit)
 

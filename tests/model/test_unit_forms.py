@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from quorate.model.resources.unit_analysis import PROPERTIES, UnitAnalysis, analyze_unit
+from quorate.model.resources.unit_analysis import ANALYZED_UNIT_PROPERTIES, UnitAnalysis, analyze_unit
 from quorate.resources import UnknownType, find_type
 
-EMPTY = dict.fromkeys(PROPERTIES, "")
+EMPTY = dict.fromkeys(ANALYZED_UNIT_PROPERTIES, "")
 DEBIAN = {
     unit: EMPTY | settings
     for unit, settings in json.loads(Path(__file__).with_name("units_of_debian_12.json").read_text()).items()

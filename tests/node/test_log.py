@@ -9,8 +9,8 @@ import logging
 import pytest
 
 from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES
-from quorate.model.resources.properties import check_value
-from quorate.model.text.log_rate_limit import MAX_LINES, PERIOD_S
+from quorate.model.resources.properties import check_property_value
+from quorate.model.text.log_rate_limit import MAX_LINES_PER_PERIOD, RATE_LIMIT_PERIOD_S
 from quorate.node.hardening import log as sentinel_log
 from quorate.node.log import LEVELS, RETRY_PERIOD_S, DaemonLog, LibraryLogHandler
 
@@ -66,7 +66,7 @@ def test_level_of_the_cluster_changes_the_amount_of_log_lines(capsys: pytest.Cap
         amounts.append(len(lines(capsys)))
     assert amounts == [0, 1, 2, 3, 4, 5]
     definition = next(one for one in CLUSTER_PROPERTIES if one.reference_alias == "ClusterLogLevel")
-    assert check_value(definition, 6, "log_level")
+    assert check_property_value(definition, 6, "log_level")
 
 
 def test_writing_to_the_log_raises_no_error_if_the_disk_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -91,18 +91,18 @@ def record(text: str, error: BaseException | None = None) -> logging.LogRecord:
 def test_log_lines_of_libraries_are_limited_and_omitted_lines_are_counted(capsys: pytest.CaptureFixture[str]) -> None:
     now_s = 100.0
     library = LibraryLogHandler(DaemonLog(), lambda: now_s)
-    for at in range(3 * MAX_LINES):
+    for at in range(3 * MAX_LINES_PER_PERIOD):
         library.handle(record(f"Invalid HTTP request {at}"))
-    now_s += PERIOD_S
+    now_s += RATE_LIMIT_PERIOD_S
     library.handle(record("once more"))
     written = lines(capsys)
-    assert len(written) == MAX_LINES + 1
+    assert len(written) == MAX_LINES_PER_PERIOD + 1
     assert [written[0][name] for name in ("event", "detail", "level")] == [
         "library",
         "Invalid HTTP request 0",
         "warning",
     ]
-    assert written[-1]["left_out"] == 2 * MAX_LINES
+    assert written[-1]["left_out"] == 2 * MAX_LINES_PER_PERIOD
 
 
 def test_traceback_of_a_library_is_part_of_its_log_line(capsys: pytest.CaptureFixture[str]) -> None:

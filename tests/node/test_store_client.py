@@ -21,16 +21,16 @@ from quorate.core.authority.step_context import (
 )
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model.records import (
-    Absent,
     CommitResult,
     Delete,
-    Equals,
     Guard,
+    KeyAbsent,
+    KeyUnchanged,
     KeyValue,
-    Position,
     Put,
+    StorePosition,
     StoreSnapshot,
-    Unchanged,
+    ValueEquals,
     WatchBatch,
     WatchEvent,
     Write,
@@ -44,7 +44,7 @@ from quorate.telemetry import Measurements
 
 READ = ReadRequest(purposes.RenewLease(), ("member/1",))
 HASTY = replace(FAST_TIMINGS, store_election_s=0.001)
-COMMIT = CommitRequest(purposes.SuspectNode(2), (Absent("a"),), (Put("a", b"1"),))
+COMMIT = CommitRequest(purposes.SuspectNode(2), (KeyAbsent("a"),), (Put("a", b"1"),))
 
 
 @pytest.fixture
@@ -63,7 +63,7 @@ def store(memory: MemoryStore) -> PrefixedStore:
 async def test_keys_get_the_prefix_of_the_cluster_only_in_the_database(
     store: PrefixedStore, memory: MemoryStore
 ) -> None:
-    await store.commit([Absent("a")], [Put("a", b"1"), Put("dir/b", b"2")])
+    await store.commit([KeyAbsent("a")], [Put("a", b"1"), Put("dir/b", b"2")])
     assert [item.key for item in memory.engine.read(prefixes=[""]).items] == ["/quorate/c1/a", "/quorate/c1/dir/b"]
     assert [item.key for item in (await store.read(keys=["a"], prefixes=["dir/"])).items] == ["a", "dir/b"]
     assert [item.key for item in (await store.read(prefixes=[""])).items] == ["a", "dir/b"]
@@ -83,7 +83,7 @@ async def test_only_answered_requests_are_measured(memory: MemoryStore) -> None:
 async def test_keys_of_another_cluster_are_neither_read_nor_changed(store: PrefixedStore, memory: MemoryStore) -> None:
     other = PrefixedStore(memory.client(), "/quorate/c10/")
     await other.commit([], [Put("a", b"theirs")])
-    result = await store.commit([Absent("a")], [Put("a", b"ours")])
+    result = await store.commit([KeyAbsent("a")], [Put("a", b"ours")])
     assert result.succeeded
     await store.commit([], [Delete("a")])
     assert (await store.read(prefixes=[""])).items == ()
@@ -97,14 +97,14 @@ async def test_every_kind_of_guard_checks_the_key_with_the_prefix_of_the_cluster
 ) -> None:
     written = await store.commit([], [Put("a", b"1")])
     good: dict[str, Guard] = {
-        "absent": Absent("b"),
-        "unchanged": Unchanged("a", written.position.revision),
-        "equals": Equals("a", b"1"),
+        "absent": KeyAbsent("b"),
+        "unchanged": KeyUnchanged("a", written.position.revision),
+        "equals": ValueEquals("a", b"1"),
     }
     bad: dict[str, Guard] = {
-        "absent": Absent("a"),
-        "unchanged": Unchanged("a", written.position.revision + 1),
-        "equals": Equals("a", b"2"),
+        "absent": KeyAbsent("a"),
+        "unchanged": KeyUnchanged("a", written.position.revision + 1),
+        "equals": ValueEquals("a", b"2"),
     }
     refused = await store.commit([bad[kind]], [Put("c", b"")])
     assert not refused.succeeded
@@ -225,7 +225,7 @@ def test_revisions_of_a_key_do_not_change_when_its_prefix_is_removed() -> None:
     item = KeyValue("p/a", b"", 2, 3)
     stripped = PrefixedStore(cast("Raising", None), "p/")._items([item])
     assert stripped == (KeyValue("a", b"", 2, 3),)
-    assert Position(1, 2) < Position(2, 1)
+    assert StorePosition(1, 2) < StorePosition(2, 1)
 
 
 @pytest.mark.usefixtures("in_virtual_time")
@@ -255,7 +255,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
     [
         (COMMIT, True),
         (
-            CommitRequest(purposes.RequestJoin(), (Absent("b"),), (Put("a", b"1"),)),
+            CommitRequest(purposes.RequestJoin(), (KeyAbsent("b"),), (Put("a", b"1"),)),
             False,
         ),  # a second execution would do harm
     ],

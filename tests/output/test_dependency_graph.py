@@ -9,14 +9,14 @@ from typing import Any, get_args
 
 import pytest
 
-from quorate.model.resources.workload import ShownResourceState
-from quorate.model.text.formatting import readable
+from quorate.model.resources.workload import DisplayResourceState
+from quorate.model.text.formatting import humanize_identifier
 from quorate.output.dependency_graph import dependency_graph
 from quorate.schema.dependencies import DependencyView, GroupDependencies
 
 
 def one(
-    name: str, *parts: tuple[str, ...], after: tuple[str, ...] = (), state: ShownResourceState = "online"
+    name: str, *parts: tuple[str, ...], after: tuple[str, ...] = (), state: DisplayResourceState = "online"
 ) -> DependencyView:
     return DependencyView(
         resource=name, group="shop", expression="", expression_by_id="", provides_for=(), starts_after=after,
@@ -82,9 +82,9 @@ def test_graph_of_a_group_without_resources_says_so() -> None:
 
 @pytest.mark.needs("graphviz")
 def test_graph_shows_every_state_of_a_resource_as_words() -> None:
-    states = get_args(ShownResourceState)
+    states = get_args(DisplayResourceState)
     picture = drawn(*(one(state, state=state) for state in states))
-    assert [words(box) for box in picture["objects"]] == [[state, readable(state)] for state in states]
+    assert [words(box) for box in picture["objects"]] == [[state, humanize_identifier(state)] for state in states]
 
 
 @pytest.mark.needs("graphviz")

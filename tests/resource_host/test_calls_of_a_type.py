@@ -16,7 +16,7 @@ from loop_clock import pass_time
 from quorate.adapters import encryption
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
-from quorate.model.security.secret import resource_binding
+from quorate.model.security.secret import resource_associated_data
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_application import GenericApplication
@@ -161,7 +161,7 @@ async def test_secret_with_a_wrong_form_keeps_a_resource_offline(value: Property
     """The encrypted values of a restored backup can be anything."""
     keys, name = encryption.read_keyring_text(encryption.generate_key().decode()), "secret_environment"
     host = QuietHost(keys)
-    secrets = {name: keys.seal(value, resource_binding("r", name), "1")}
+    secrets = {name: keys.seal(value, resource_associated_data("r", name), "1")}
     instance = Instance(Open("r", "generic_application", "a", {}, secrets=secrets), GenericApplication, {}, host)
     with pytest.raises(CannotComeOnlineAnywhere, match="set it again"):
         await instance._context.secret(name)

@@ -15,7 +15,7 @@ from werkzeug.serving import make_server
 from werkzeug.wrappers import Request
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources.cloud.manifest import MANIFEST, Settings
 from quorate.resources.cloud.providers import PROVIDERS, CloudError, Provider
 from quorate.resources.cloud.resource import CloudAddress
@@ -32,7 +32,7 @@ class Commanded:
         self.points_here, self.obeys, self.answers = False, True, True
         self.calls: list[str] = []
         given = {"provider": "command", "address": ADDRESS, "command_line": "/bin/move"}
-        self.context = MemoryContext(complete_properties(MANIFEST, given), World(answer_call=self._answer))
+        self.context = MemoryContext(resolve_properties(MANIFEST, given), World(answer_call=self._answer))
         self.resource = CloudAddress(self.context)
 
     def _answer(self, verb: str, _: bool) -> tuple[int, bool]:
@@ -110,7 +110,7 @@ class Served(Cloud):
 
     def values(self, machine: int, **given: PropertyValue) -> dict[str, PropertyValue]:
         own = dict.fromkeys(("endpoint", "metadata_url"), f"{self.url}/{machine}")
-        return complete_properties(MANIFEST, {"address": ADDRESS, **own, **given})
+        return resolve_properties(MANIFEST, {"address": ADDRESS, **own, **given})
 
     async def provider(self, machine: int, **given: PropertyValue) -> Provider:
         async def run(words: Sequence[str], environment: Mapping[str, str]) -> CallEnd:

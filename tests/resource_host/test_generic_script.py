@@ -14,7 +14,7 @@ from real_nodes.host_under_test import HostUnderTest, bring_online, processes_wi
 
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_script import MANIFEST, GenericScript
@@ -27,7 +27,7 @@ SCRIPT: dict[str, PropertyValue] = {"script": "/srv/run", "user": "web"}
 
 
 async def test_script_is_stopped_before_its_start_unless_the_last_stop_succeeded() -> None:
-    context = MemoryContext(complete_properties(MANIFEST, SCRIPT), World())
+    context = MemoryContext(resolve_properties(MANIFEST, SCRIPT), World())
     instance = GenericScript(context)
     for call in (instance.online, instance.offline, instance.online, instance.terminate, instance.online):
         await call()
@@ -55,7 +55,7 @@ async def test_failure_of_a_script_is_logged_with_its_exit_code(good_calls: int,
     exit_codes, host = iter([0] * good_calls + [9]), QuietHost()
     host.processes = MemoryProcesses(World(answer_call=lambda *_: (next(exit_codes, 0), False)))
     spec = Open("r", "generic_script", "r", SCRIPT, is_alive_poll_interval_ms=1)
-    instance = Instance(spec, GenericScript, complete_properties(MANIFEST, SCRIPT), host)
+    instance = Instance(spec, GenericScript, resolve_properties(MANIFEST, SCRIPT), host)
     instance.handle_event(phases.OnlineRequested())
     await host.until_state(ReportedState.FAILED)
     await instance.close()
@@ -134,6 +134,6 @@ def test_script_that_does_not_end_is_killed_at_its_time_limit(host: HostUnderTes
 
 
 async def test_node_is_checked_for_the_script_and_its_user() -> None:
-    context = MemoryContext(complete_properties(MANIFEST, {"script": "/no/script", "user": "root"}), World())
+    context = MemoryContext(resolve_properties(MANIFEST, {"script": "/no/script", "user": "root"}), World())
     checks = await GenericScript(context).check_node()
     assert [(check.property, check.passed) for check in checks] == [("script", False), ("user", True)]

@@ -10,7 +10,13 @@ import pytest
 from loop_clock import leap, pass_time
 
 from quorate.model.base import replace
-from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, parse_health_check
+from quorate.model.resources.health_check import (
+    CommandCheck,
+    HealthCheckResult,
+    HttpCheck,
+    TcpCheck,
+    parse_health_check,
+)
 from quorate.resource_host.lifecycle.health_check import PeriodicCheck, run_health_check
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.clock import boot_time_s
@@ -53,9 +59,9 @@ def with_check(check: str, *, start_ms: int = 0, interval_ms: int = 1) -> Open:
 
 
 @asynccontextmanager
-async def repeating(spec: Open) -> AsyncIterator[tuple[PeriodicCheck, asyncio.Queue[CheckResult | None]]]:
+async def repeating(spec: Open) -> AsyncIterator[tuple[PeriodicCheck, asyncio.Queue[HealthCheckResult | None]]]:
     """Repeat the check of a resource that has just come online. Yield the check and what it reports."""
-    results = asyncio.Queue[CheckResult | None]()
+    results = asyncio.Queue[HealthCheckResult | None]()
     check: PeriodicCheck = PeriodicCheck(lambda: results.put_nowait(check.result), OutageDetector())
     check.run(spec, MemoryProcesses(World()), boot_time_s())
     try:
@@ -102,11 +108,11 @@ async def test_new_or_changed_check_is_tried_at_once_and_other_changes_do_not_di
     async with http_server(200, 404) as (url, answered):
         spec, processes = with_check(url, interval_ms=HOUR_MS), MemoryProcesses(World())
         async with repeating(spec) as (check, results):
-            assert await results.get() == CheckResult(check_id=url, state="passing", has_passed=True)
+            assert await results.get() == HealthCheckResult(check_id=url, state="passing", has_passed=True)
             check.run(replace(spec, name="other"), processes, boot_time_s())
             await pass_time(0.2)
             check.run(with_check(f"{url}/new", interval_ms=HOUR_MS), processes, boot_time_s())
-            assert await results.get() == CheckResult(
+            assert await results.get() == HealthCheckResult(
                 check_id=f"{url}/new", state="failing", problem="HTTP status 404", has_passed=True
             )
     assert answered == [200, 404]

@@ -15,7 +15,7 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 from quorate.adapters.encryption import generate_key, read_keyring_text
 from quorate.adapters.process.output import OutputWriter
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
-from quorate.model.security.secret import resource_binding
+from quorate.model.security.secret import resource_associated_data
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources import BUILT_IN, find_type
@@ -30,7 +30,7 @@ SECRETS = [pytest.param(name, one, id=f"{name}.{one.name}") for name, one in PRO
 def opened(
     kind: str, properties: dict[str, PropertyValue], secrets: dict[str, PropertyValue], own: str = "r", **more: Any
 ) -> Open:
-    sealed = {name: KEYS.seal(value, resource_binding(own, name), "1") for name, value in secrets.items()}
+    sealed = {name: KEYS.seal(value, resource_associated_data(own, name), "1") for name, value in secrets.items()}
     return Open(own, kind, own, properties, secrets=sealed, **more)
 
 

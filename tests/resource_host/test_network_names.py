@@ -16,8 +16,8 @@ from real_nodes.under_watch import until
 
 from quorate.adapters.encryption import generate_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
-from quorate.model.security.secret import resource_binding
+from quorate.model.resources.resource_type import resolve_properties
+from quorate.model.security.secret import resource_associated_data
 from quorate.resources.network_name import MANIFEST, NetworkName
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.testing import run_checks
@@ -47,7 +47,7 @@ RULES_ABOUT_PARTS_ON_THE_NODE = {
 
 async def updates_of(world: World, properties: dict[str, PropertyValue], *calls: str) -> MemoryContext:
     """Call methods of a Network Name, and let the update in the background run after each call."""
-    context = MemoryContext(complete_properties(MANIFEST, {**properties, "key": KEY}), world, {"key": KEY})
+    context = MemoryContext(resolve_properties(MANIFEST, {**properties, "key": KEY}), world, {"key": KEY})
     instance = NetworkName(context)
     for call in (*calls, "terminate"):
         await getattr(instance, call)()
@@ -82,7 +82,7 @@ async def test_update_replaces_all_addresses_of_the_name_and_deletion_removes_on
 
 async def test_name_gets_the_one_of_its_addresses_that_is_online_on_its_node() -> None:
     properties: dict[str, PropertyValue] = {**PROPERTIES, "key": KEY, "other_addresses": ["198.51.100.7"]}
-    context = MemoryContext(complete_properties(MANIFEST, properties), World(), {"key": KEY})
+    context = MemoryContext(resolve_properties(MANIFEST, properties), World(), {"key": KEY})
     instance, online = NetworkName(context), context.addresses.present_addresses
     for addresses, call in (
         (["198.51.100.7"], instance.online),
@@ -182,7 +182,7 @@ def service(tmp_path: Path) -> Iterator[ServiceEnd]:
 
 def network_name(directory: Path, port: int, key: str = KEY, **more: PropertyValue) -> Open:
     sealed, properties = (
-        read_keyring_file(directory / "secrets").seal(key, resource_binding("r", "key"), "1"),
+        read_keyring_file(directory / "secrets").seal(key, resource_associated_data("r", "key"), "1"),
         PROPERTIES,
     )
     return Open("r", "network_name", "name", {**properties, "port": port, **more}, 500, 500, secrets={"key": sealed})

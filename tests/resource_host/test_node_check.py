@@ -15,7 +15,7 @@ from real_nodes.cable import ADDRESS, Namespace, cable, run
 from quorate.model.base import encode
 from quorate.model.resources.node_check import PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.node.service.node_checks import NodeChecks
 from quorate.resources import find_manifest
 from quorate.resources.loading.custom_types import types_directory
@@ -43,7 +43,7 @@ class Own(ResourceType):
 
 async def look(kind: str, *, timeout_s: float = 30, **properties: Any) -> PreflightResult | None:
     """Ask a type about this machine."""
-    complete = complete_properties(find_manifest(kind), properties)
+    complete = resolve_properties(find_manifest(kind), properties)
     return await NodeChecks(timeout_s).run(PreflightRequest(type=kind, node="node1", properties=complete))
 
 
@@ -150,9 +150,7 @@ def test_nodes_that_ask_at_the_same_time_do_not_take_each_other_for_the_user(
 ) -> None:
     given: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_limit_ms": 900}
     question = encode(
-        PreflightRequest(
-            type="ip_address", node="x", properties=complete_properties(find_manifest("ip_address"), given)
-        )
+        PreflightRequest(type="ip_address", node="x", properties=resolve_properties(find_manifest("ip_address"), given))
     )
     program = python_module("quorate.resource_host.node_check")
     asking = [
@@ -178,7 +176,7 @@ def test_address_is_free_until_another_machine_uses_it(cable: tuple[Namespace, N
     def ask(address: str) -> dict[str, tuple[bool, str]]:
         given: dict[str, PropertyValue] = {"address": address, "prefix_length": 24, "probe_limit_ms": 300}
         question = PreflightRequest(
-            type="ip_address", node="node1", properties=complete_properties(find_manifest("ip_address"), given)
+            type="ip_address", node="node1", properties=resolve_properties(find_manifest("ip_address"), given)
         )
         command = ("ip", "netns", "exec", owner.name, *python_module("quorate.resource_host.node_check"))
         done = subprocess.run(command, input=encode(question), capture_output=True, check=True)

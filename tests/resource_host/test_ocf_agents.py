@@ -22,9 +22,9 @@ from real_nodes.host_under_test import HostUnderTest, bring_online
 from real_nodes.under_watch import until
 
 from quorate.adapters.process.proc import stat_fields
-from quorate.model.resources.agents import agent_refusal
+from quorate.model.resources.agents import unsupported_agent_reason
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources import UnknownType, find_type
 from quorate.resources.ocf.agent import agent_type
 from quorate.resources.ocf.metadata import AgentUnusable, parse_metadata
@@ -139,7 +139,7 @@ async def test_agent_that_is_not_installed_lets_its_group_try_another_node(first
 
     kind, values = find_type("ocf:heartbeat:symlink"), {"link": "/a", "target": "/b"}
     world = World(answer_call=answer)
-    context = MemoryContext(complete_properties(kind.manifest, values), world)
+    context = MemoryContext(resolve_properties(kind.manifest, values), world)
     agent = kind(context)
     with pytest.raises(CannotComeOnlineHere, match=f"code 5 when it was called with {first_refusal}"):
         await agent.online()
@@ -154,8 +154,8 @@ def test_agent_that_needs_several_copies_is_refused(name: str) -> None:
 
 @pytest.mark.needs("ocf")
 def test_unknown_agent_is_refused_if_it_talks_to_its_other_copies() -> None:
-    assert agent_refusal("own", {"start", "promote", "notify"})
-    assert not agent_refusal("own", {"start", "promote"})
+    assert unsupported_agent_reason("own", {"start", "promote", "notify"})
+    assert not unsupported_agent_reason("own", {"start", "promote"})
     kind = agent_type("ocf:heartbeat:pgsql")
     violation = kind.validate("db", {"rep_mode": "sync"})
     assert violation is not None

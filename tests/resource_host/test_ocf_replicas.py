@@ -80,7 +80,7 @@ class Nodes:
         assert position is not None
         incarnation = self.world.view.authority.members[node].record.incarnation
         status = ReplicaStatus(incarnation=incarnation, number=self.number, position=position.order, complete=True)
-        await self.world.put((keys.status_replica(node, self.resource), status))
+        await self.world.put((keys.replica_status_key(node, self.resource), status))
 
     async def order(self, node: int) -> tuple[int, ...]:
         """Return the position of a replica after the loss of the primary."""

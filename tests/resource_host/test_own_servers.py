@@ -18,7 +18,7 @@ from kit_cases import CASES
 from lookalikes import lookalike
 from own_user import OWN_USER
 
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources import BUILT_IN, FAMILIES, find_manifest, find_type
 from quorate.resources.daemon_tracker import DaemonTracker
 from quorate.resources.existing_data import require_no_server
@@ -73,7 +73,7 @@ async def test_check_of_a_node_names_the_program_that_has_the_port(name: str) ->
         given = {**CASES[name].properties, "port": other.getsockname()[1]}
         given.pop("access", None)  # in the form of the command line
         checks = await find_type(name)(
-            MemoryContext(complete_properties(find_manifest(name), given), World())
+            MemoryContext(resolve_properties(find_manifest(name), given), World())
         ).check_node()
     (check,) = (one for one in checks if one.code == "port_free")
     assert not check.passed
@@ -142,7 +142,7 @@ async def test_redis_needs_one_address_of_a_name_and_no_optional_one(
         return [(0, 0, 0, "", (one, 0)) for one in found if family != socket.AF_INET or ":" not in one]
 
     monkeypatch.setattr(socket, "getaddrinfo", resolve)
-    given = complete_properties(find_manifest("redis"), {**CASES["redis"].properties, "listen_addresses": [hosts]})
+    given = resolve_properties(find_manifest("redis"), {**CASES["redis"].properties, "listen_addresses": [hosts]})
     with contextlib.ExitStack() as sockets:
         for _ in range(20):  # the second port can be taken
             port = sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]

@@ -103,7 +103,7 @@ async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archiv
     assert time_s < found.next_commit_s < later_s
     assert await ask(2, ROWS) == "1 2 3 4\n", "the restore itself changes nothing"
     await replicas[2].offline()
-    assert await adopt(replicas, 2, found.folder, 3, data) == 4
+    assert await adopt(replicas, 2, found.directory, 3, data) == 4
     await copy_adopted(replicas, 1, 2, data)
     await write(2, 5)
     assert await ask(2, ROWS) == "1 2 3 5\n"
@@ -139,7 +139,7 @@ async def test_restore_can_be_repeated_and_taken_back(replicas: Replicas) -> Non
     ):
         found = await restored(first, **target)
         await first.offline()
-        generation = await adopt(replicas, 1, found.folder, generation, data)
+        generation = await adopt(replicas, 1, found.directory, generation, data)
         assert await ask(1, ROWS) == f"{rows}\n"
         await write(1, 10 + generation)
         await keep_repository(first)
@@ -211,7 +211,7 @@ async def test_new_backup_is_made_if_no_node_has_the_files_that_the_archive_lack
     found = await restored(replicas[1])
     assert found.backup == second == backup_after_gaps(first, [lines_of(replicas[1])])
     await replicas[1].offline()
-    await adopt(replicas, 1, found.folder, 2)
+    await adopt(replicas, 1, found.directory, 2)
     assert await ask(1, ROWS) == "1 2 3\n"
 
 
@@ -234,7 +234,7 @@ async def test_new_cluster_restores_from_a_repository_and_writes_only_after_a_ha
     await problem_with(replicas[2], "the repository belongs to another database")
     found = await restored(replicas[2])
     await replicas[2].offline()
-    assert await adopt(replicas, 2, found.folder, 1, empty) == 6
+    assert await adopt(replicas, 2, found.directory, 1, empty) == 6
     await problem_with(replicas[2], "on n1 writes to the repository")
     assert (await job(replicas[2], "take")).backups[-1].timeline == 6
     assert await ask(2, ROWS) == "1 2\n"
@@ -279,7 +279,7 @@ async def test_restore_never_writes_into_a_tablespace_of_the_present_data(replic
     found = await restored(first, name="good")
     assert (found.backup, await ask(1, ROWS)) == (backup.name, "1 2\n")
     await first.offline()
-    generation = await adopt(replicas, 1, found.folder, 1, data)
+    generation = await adopt(replicas, 1, found.directory, 1, data)
     assert await ask(1, ROWS) == "1\n"
     await first.offline()
     await adopt(replicas, 1, str(next(replicas.directory.glob("n1.replaced-*"))), generation, data)
@@ -384,5 +384,5 @@ async def test_restore_has_every_acknowledged_commit_after_random_failures(repli
     first, logs = (await job(replicas[primary], "list")).backups[0], (lines_of(replicas[node]) for node in (1, 2, 3))
     found = await restored(replicas[primary], backup=backup_after_gaps(first.name, logs))
     await replicas[primary].offline()
-    await adopt(replicas, primary, found.folder, generation)
+    await adopt(replicas, primary, found.directory, generation)
     check_nothing_lost(sorted(map(str, await writers.lost(primary))))

@@ -25,7 +25,7 @@ from real_nodes.postgresql_replicas import (
 )
 from servers.postgresql_programs import PROGRAMS, VERSION
 
-from quorate.model.resources.properties import check_value
+from quorate.model.resources.properties import check_property_value
 from quorate.resources.postgresql.config.manifest import MANIFEST
 from quorate.resources.postgresql.replication.sync_standbys import caught_up_standbys
 from quorate.resources.postgresql.resource import Postgresql
@@ -274,9 +274,9 @@ async def test_replica_that_was_promoted_by_hand_never_answers_and_gets_a_new_co
 def test_setting_with_several_lines_is_refused() -> None:
     for manifest in (MANIFEST, redis.MANIFEST):
         (settings,) = (one for one in manifest.properties if one.name == "settings")
-        assert check_value(settings, ["a=1", "b=2"], "settings") == []
+        assert check_property_value(settings, ["a=1", "b=2"], "settings") == []
         for text in ("a=1\nb=2", "a=1\n", "a\rb=2"):
-            assert [problem.code for problem in check_value(settings, [text], "settings")] == ["property_form"]
+            assert [problem.code for problem in check_property_value(settings, [text], "settings")] == ["property_form"]
 
 
 async def archive_everything(primary: Postgresql, node: int, directory: Path) -> None:

@@ -18,7 +18,7 @@ from lookalikes import lookalike
 from servers.postgresql_programs import DEFAULTS
 
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
+from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
 from quorate.resources.postgresql.backups.adoption import Origin
 from quorate.resources.postgresql.backups.backups import ARCHIVER_QUERY, Backups, is_verification_due
@@ -164,11 +164,13 @@ class Node:
         script = f"cd {self.data} && sh {self.data.parent}/run/pgbackrest-archive pg_wal/{file} {file}"
         return (await self.backups._repository.shell(ShellScript(script))).exit_code
 
-    async def restore(self, name: str, target: RestoreTarget, action: Any = "restore", **more: Any) -> DatabaseJob:
+    async def restore(
+        self, name: str, target: RestoreTarget, action: Any = "restore", **more: Any
+    ) -> DatabaseJobStatus:
         request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action=action, target=target, **more))
         await self.backups.handle_job(request)
         await self.finish()
-        return msgspec.convert(await self.backups.handle_job(request), DatabaseJob)
+        return msgspec.convert(await self.backups.handle_job(request), DatabaseJobStatus)
 
 
 def test_file_with_the_end_of_a_timeline_belongs_to_the_next_one() -> None:
@@ -253,7 +255,7 @@ async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_previous_d
     )
     found = (await node.restore("b", RestoreTarget(time_s=20))).found
     assert found is not None
-    assert (found.folder, found.next_commit_s) == (str(other), 21)
+    assert (found.directory, found.next_commit_s) == (str(other), 21)
     assert sorted(file.name[7] + file.name[-1] for file in (other / "pg_wal").iterdir()) == ["12", "13"]
     assert (other / "pg_wal/000000010000000000000003").read_bytes() == b"y\n" * 8 + bytes(MIB - 16)
 
@@ -445,7 +447,7 @@ async def test_backup_from_before_a_major_upgrade_need_not_reach_the_newest_comm
     stanza["db"].append({"id": 2, "system-id": 7, "version": "17"})
     node.prepare(info=json.dumps([stanza]), said="shutdown at recovery target")
     assert (await node.restore("a", RestoreTarget(backup="full1"), must_reach=5 * MIB)).found
-    assert (await node.restore("b", RestoreTarget(backup="full1"), "plan")).is_former_database
+    assert (await node.restore("b", RestoreTarget(backup="full1"), "plan")).is_previous_database
 
 
 async def test_standby_says_that_it_could_not_write_to_the_repository(tmp_path: Path) -> None:

@@ -102,7 +102,7 @@ class Site:
         trial = self.replicas[TRIAL]
         await job(self.replicas[self.primary], "archive")
         separate(trial)
-        await adopt(self.replicas, TRIAL, (await restored(trial)).folder, 1, "5")
+        await adopt(self.replicas, TRIAL, (await restored(trial)).directory, 1, "5")
         await self.compare(TRIAL)
         await ask(TRIAL, "UPDATE written SET number = -number")
         await keep_repository(trial)
@@ -119,7 +119,10 @@ class Site:
         node, reached = self.choose.choice([1, 2]), (await job(self.replicas[self.primary], "archive")).reached
         found = await restored(self.replicas[node], must_reach=reached, time_s=time_s)
         await self.replicas[self.primary].offline()
-        self.primary, self.generation = node, await adopt(self.replicas, node, found.folder, self.generation, self.data)
+        self.primary, self.generation = (
+            node,
+            await adopt(self.replicas, node, found.directory, self.generation, self.data),
+        )
         await self.compare(node)
         await copy_adopted(self.replicas, 3 - node, node, self.data)
         await self.settle()

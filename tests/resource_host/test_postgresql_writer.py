@@ -44,7 +44,7 @@ async def replicas() -> AsyncIterator[Replicas]:
 async def rehearse(replicas: Replicas, generation: int = 1) -> None:
     """Restore into another resource on node 3, and change all rows there."""
     separate(replicas[3])
-    await adopt(replicas, 3, (await restored(replicas[3])).folder, generation, "5")
+    await adopt(replicas, 3, (await restored(replicas[3])).directory, generation, "5")
     await ask(3, "UPDATE written SET number = 666")
     await problem_with(replicas[3], "writes to the repository")
 
@@ -54,7 +54,7 @@ async def rows_after_restore(replicas: Replicas, generation: int, data: str) -> 
     await replicas[1].terminate()
     found = (await job(replicas[1], "restore", own_data=data, own_timeline=generation)).found
     assert found is not None
-    await adopt(replicas, 1, found.folder, generation, data)
+    await adopt(replicas, 1, found.directory, generation, data)
     return await ask(1, ROWS)
 
 
@@ -235,10 +235,10 @@ async def test_second_restore_names_the_timeline_with_the_dropped_commits(replic
     early_s, right_s, _ = [await write(1, number) for number in (1, 2, 3)]
     found = await restored(first, time_s=early_s)
     await first.offline()
-    generation = await adopt(replicas, 1, found.folder, 1, data)
+    generation = await adopt(replicas, 1, found.directory, 1, data)
     await keep_repository(first)
     assert "--timeline 1" in (await job(first, "plan", target=RestoreTarget(time_s=right_s))).warnings[0]
     found = await restored(first, time_s=right_s, timeline=1)
     await first.offline()
-    await adopt(replicas, 1, found.folder, generation, data)
+    await adopt(replicas, 1, found.directory, generation, data)
     assert await ask(1, ROWS) == "1 2\n"

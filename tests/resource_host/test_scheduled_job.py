@@ -11,9 +11,9 @@ import pytest
 from loop_clock import pass_time
 
 from quorate.model.base import decode, encode, replace
-from quorate.model.resources.job_runs import MAX_RUNS, JobRun, JobRuns, key_of
+from quorate.model.resources.job_runs import MAX_STORED_RUNS, JobRun, JobRuns, job_runs_key
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources.job_schedule import MAX_ATTEMPTS, NextRun, next_run, schedule_problem
 from quorate.resources.scheduled_job import MANIFEST, ScheduledJob
 from quorate.sdk.facilities import ProgramEnd
@@ -96,14 +96,14 @@ def test_schedule_that_cannot_be_followed_is_refused_with_a_reason(schedule: str
 def context(known: JobRuns | None = None, **given: PropertyValue) -> MemoryContext:
     """Return the context of a job that runs every second. `known` are the runs of a former owner."""
     properties = {"schedule": "* * * * * *", "command_line": "/bin/job", "user": "root", **given}
-    made = MemoryContext(complete_properties(MANIFEST, properties), World())
+    made = MemoryContext(resolve_properties(MANIFEST, properties), World())
     if known is not None:
-        made.stored_values.values[key_of(made.resource_id)] = encode(known)
+        made.stored_values.values[job_runs_key(made.resource_id)] = encode(known)
     return made
 
 
 def recorded(made: MemoryContext) -> tuple[JobRun, ...]:
-    key = key_of(made.resource_id)
+    key = job_runs_key(made.resource_id)
     return decode(made.stored_values.values[key], JobRuns, key).runs
 
 
@@ -197,7 +197,7 @@ def runs_of(schedule: str, readings: Iterable[tuple[str, float]]) -> list[str]:
         if due.begin_s <= now_s:
             local = datetime.fromtimestamp(due.due_s, zone)
             made = replace(run(due.due_s, "ok"), local_time=due.local_time)
-            known = replace(known, runs=(*known.runs, made)[-MAX_RUNS:])
+            known = replace(known, runs=(*known.runs, made)[-MAX_STORED_RUNS:])
             found.append(f"{local:%d %H:%M %Z}")
     return found
 
@@ -263,5 +263,5 @@ def test_schedule_may_be_a_word_of_cron(schedule: str, due_s: float) -> None:
 
 async def test_node_is_checked_for_the_program_of_the_job_and_its_user() -> None:
     given = {"schedule": "0 2 * * *", "command_line": "'/bin/sh' -c true", "user": "no-such-user"}
-    checks = await ScheduledJob(MemoryContext(complete_properties(MANIFEST, given), World())).check_node()
+    checks = await ScheduledJob(MemoryContext(resolve_properties(MANIFEST, given), World())).check_node()
     assert [(check.property, check.passed) for check in checks] == [("command_line", True), ("user", False)]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.security.secret import resource_binding
+from quorate.model.security.secret import resource_associated_data
 from quorate.resource_host.secret_registry import SecretRegistry
 
 
@@ -11,4 +11,8 @@ def test_secret_of_a_copy_is_hidden_under_the_id_that_its_type_knows() -> None:
     known.add("r@2", "password", ["nobody guesses this"])
     for own in ("r", "r@2"):
         assert "guesses" not in known.mask_of(own).mask("it is nobody guesses this")
-    assert resource_binding("r@2", "password") == resource_binding("r", "password") != resource_binding("s", "password")
+    assert (
+        resource_associated_data("r@2", "password")
+        == resource_associated_data("r", "password")
+        != resource_associated_data("s", "password")
+    )

@@ -23,8 +23,8 @@ from real_nodes.under_watch import until
 from quorate.adapters.encryption import generate_key, read_keyring_file
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import check_properties, complete_properties
-from quorate.model.security.secret import resource_binding
+from quorate.model.resources.resource_type import check_properties, resolve_properties
+from quorate.model.security.secret import resource_associated_data
 from quorate.resources.storage import nfs_share, samba_share
 from quorate.resources.storage.file_share import RUN_DIRECTORY, FileShare
 from quorate.resources.storage.nfs_share import NfsShare
@@ -74,7 +74,9 @@ class Node:
         return Open(resource_id, "nfs_share", "share", properties)
 
     def samba(self, resource_id: str = "r", **more: PropertyValue) -> Open:
-        sealed = read_keyring_file(self.secrets).seal(["games=a $x'y"], resource_binding(resource_id, "users"), "1")
+        sealed = read_keyring_file(self.secrets).seal(
+            ["games=a $x'y"], resource_associated_data(resource_id, "users"), "1"
+        )
         properties = {"folder": str(self.folder), "share_name": "files", **more}
         return Open(resource_id, "samba_share", "share", properties, secrets={"users": sealed})
 
@@ -250,7 +252,7 @@ def test_directory_that_clients_must_not_use_is_refused_with_the_remedy(node: No
 async def test_missing_server_is_reported_with_its_package(node: Node, kind: type[FileShare]) -> None:
     given: dict[str, PropertyValue] = {"folder": str(node.folder), "clients": ["192.0.2.0/24"], "port": 12049}
     given |= {"share_name": "files", "guests": True} if kind is SambaShare else {}
-    context = MemoryContext(complete_properties(kind.manifest, given), World(answer_call=lambda *_: (127, False)))
+    context = MemoryContext(resolve_properties(kind.manifest, given), World(answer_call=lambda *_: (127, False)))
     with pytest.raises(CannotComeOnlineHere, match=f"install {kind.packages[0]}"):
         await kind(context).online()
 

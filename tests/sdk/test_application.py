@@ -11,7 +11,7 @@ import pytest
 from in_memory.quiet_host import QuietHost
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resource_host.facilities.program_http import serve_request
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
@@ -28,7 +28,7 @@ class Resource:
     def __init__(self) -> None:
         given: dict[str, PropertyValue] = {"command_line": "/srv/run", "user": "web", "wait_for_ready": True}
         given["finish_limit_ms"] = 600_000
-        properties = complete_properties(GenericApplication.manifest, given)
+        properties = resolve_properties(GenericApplication.manifest, given)
         self.host = QuietHost()
         self.instance = Instance(
             Open("r", "generic_application", "r", properties), GenericApplication, properties, self.host

@@ -58,7 +58,7 @@ def test_silence_is_one_incident_and_counts_from_the_last_heartbeat(seed: int) -
     _, incidents, interruptions = recorded(Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0))
     (incident,) = incidents.ended.values()
     assert re.fullmatch(
-        r"all networks were down for 6\.\d s; 3 groups were suspended, none was restarted", incident.sentence
+        r"all networks were down for 6\.\d s; 3 groups were suspended, none was restarted", incident.summary
     )
     assert incident.began_s == pytest.approx(CUT_S, abs=0.2)
     assert {one.interruption.cause for one in interruptions.ended} == {"suspension"}

@@ -17,12 +17,19 @@ from typing import get_args
 import pytest
 
 from quorate.core.view.reasons import reason_sentence
-from quorate.model.cluster.membership import Proof
+from quorate.model.cluster.membership import StopProof
 from quorate.model.cluster.topology import NetworkState
-from quorate.model.messages.catalogue import AREAS, EVENTS, REASONS, STATUSES, http_status, message
+from quorate.model.messages.catalogue import (
+    EVENTS_BY_CATEGORY,
+    HTTP_STATUS_PRECEDENCE,
+    PROBLEMS_BY_AREA,
+    REASONS_BY_CATEGORY,
+    get_message,
+    http_status,
+)
 from quorate.model.messages.events import EVENTS as ALL_EVENTS
-from quorate.model.messages.events import STEPS
-from quorate.model.messages.reasons import CAUSES, PROOFS
+from quorate.model.messages.events import TIMELINE_ENTRIES
+from quorate.model.messages.reasons import ASSIGNMENT_CAUSES, STOP_PROOFS
 from quorate.model.messages.reasons import REASONS as ALL_REASONS
 from quorate.model.resources.workload import Reason
 
@@ -58,7 +65,7 @@ def faults(call: ast.Call) -> Iterator[str]:
         yield "must name one code, and no text"
         return
     try:
-        found = message(codes[0])
+        found = get_message(codes[0])
     except KeyError:
         yield f"{codes[0]} is not in the catalogue"
         return
@@ -71,21 +78,21 @@ def test_code_names_messages_of_the_catalogue_with_their_values() -> None:
     assert [f"{place}: {fault}" for place, call in reported() for fault in faults(call)] == []
 
 
-@pytest.mark.parametrize("area", [*AREAS, *REASONS, *EVENTS])
+@pytest.mark.parametrize("area", [*PROBLEMS_BY_AREA, *REASONS_BY_CATEGORY, *EVENTS_BY_CATEGORY])
 def test_every_message_has_a_text_and_a_cause(area: str) -> None:
-    messages = (AREAS | REASONS | EVENTS)[area]
+    messages = (PROBLEMS_BY_AREA | REASONS_BY_CATEGORY | EVENTS_BY_CATEGORY)[area]
     assert [code for code, found in messages.items() if not (found.text and found.cause)] == []
 
 
 def test_no_code_has_two_messages() -> None:
-    codes = Counter(code for area in AREAS.values() for code in area)
+    codes = Counter(code for area in PROBLEMS_BY_AREA.values() for code in area)
     assert [code for code, times in codes.items() if times > 1] == []
 
 
 @pytest.mark.no_cover
 def test_every_message_is_used() -> None:
     used = {node.value for _, call in reported() for node in ast.walk(call) if isinstance(node, ast.Constant)}
-    assert [code for area in AREAS.values() for code in area if code not in used] == []
+    assert [code for area in PROBLEMS_BY_AREA.values() for code in area if code not in used] == []
 
 
 # ---------------------------------------------------------------- reasons and events
@@ -148,8 +155,8 @@ def test_causes_and_proofs_of_the_source_are_those_of_the_catalogue() -> None:
         *(words_in(k.value) for _, call in calls_of("core", "Assignment") for k in call.keywords if k.arg == "cause"),
         *(words_in(k.value) for _, call in calls_of("core", "replace") for k in call.keywords if k.arg == "cause"),
     ]
-    assert set().union(*given) == CAUSES.keys()
-    assert {*get_args(Proof), "evicted", "replaced"} == PROOFS.keys()
+    assert set().union(*given) == ASSIGNMENT_CAUSES.keys()
+    assert {*get_args(StopProof), "evicted", "replaced"} == STOP_PROOFS.keys()
 
 
 @pytest.mark.parametrize("code", ALL_REASONS)
@@ -189,15 +196,17 @@ def test_steps_of_incidents_are_those_of_the_catalogue_with_their_values() -> No
     for _, call in calls_of("core/incidents", "add"):
         if len(call.args) == 3:
             (code,) = words_in(call.args[2])
-            assert gaps(STEPS[code].text) == {keyword.arg for keyword in call.keywords}, code
+            assert gaps(TIMELINE_ENTRIES[code].text) == {keyword.arg for keyword in call.keywords}, code
             used.add(code)
-    of_groups = STEPS.keys() - used
+    of_groups = TIMELINE_ENTRIES.keys() - used
     assert of_groups <= words_in(parsed()[SOURCE / "core/incidents/timeline.py"])
-    assert all(gaps(STEPS[code].text) <= {"group", "to"} for code in of_groups)
+    assert all(gaps(TIMELINE_ENTRIES[code].text) <= {"group", "to"} for code in of_groups)
 
 
 def test_every_message_has_a_known_http_status_and_the_most_important_one_is_sent() -> None:
-    assert {found.status for area in AREAS.values() for found in area.values()} == set(STATUSES)
+    assert {found.status for area in PROBLEMS_BY_AREA.values() for found in area.values()} == set(
+        HTTP_STATUS_PRECEDENCE
+    )
     assert http_status(["name_unknown"]) == 404
     assert http_status(["name_unknown", "code_of_a_newer_release"]) == 422
     assert http_status(["name_form", "group_locked_from_moving"]) == 409

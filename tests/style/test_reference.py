@@ -16,8 +16,8 @@ from quorate.model.base import Value
 from quorate.model.cluster.drills import DrillState
 from quorate.model.cluster.topology import InterfaceState, NetworkState
 from quorate.model.monitoring.incident import IncidentOutcome
-from quorate.model.resources.workload import GroupState, ShownResourceState
-from quorate.model.text.formatting import readable
+from quorate.model.resources.workload import DisplayResourceState, GroupState
+from quorate.model.text.formatting import humanize_identifier
 from quorate.node.config.settings import RANGES, Settings
 from quorate.node.sentinel.node_cgroups import NODE_WEIGHT
 from quorate.runtime.own_programs import RESTART_STATUS
@@ -93,7 +93,7 @@ STATES = {
     "states.md": (
         NodeState,
         GroupState,
-        ShownResourceState,
+        DisplayResourceState,
         IncidentOutcome,
         TokenState,
         RunState,
@@ -110,7 +110,7 @@ def test_reference_explains_the_states_that_commands_print_and_no_others(page: s
     """Before you add a word, look for the word that other commands use for the same state."""
     section = (REFERENCE / page).read_text().partition("## States\n")[2].partition("\n## ")[0]
     explained = set(re.findall(r"^\| `?([a-z][a-z ]*)`? \|", section, re.MULTILINE))
-    assert explained == {readable(word) for states in STATES[page] for word in get_args(states)}
+    assert explained == {humanize_identifier(word) for states in STATES[page] for word in get_args(states)}
 
 
 def test_every_state_in_answers_of_the_api_is_in_the_reference() -> None:
@@ -126,7 +126,7 @@ def test_every_state_in_answers_of_the_api_is_in_the_reference() -> None:
 
 
 def test_states_become_text_in_one_place() -> None:
-    """`readable` gives people the word of the API. Other code must not choose words of its own."""
+    """`humanize_identifier` gives people the word of the API. Other code must not choose words of its own."""
     sources = (ROOT / "src").rglob("*.py")
     found = [path.name for path in sources if re.search(r"""replace\(["']_["'], ["'] ["']\)""", path.read_text())]
     assert found == ["formatting.py"]

@@ -9,7 +9,7 @@ from typing import get_args
 
 import pytest
 
-from quorate.model.quorum.configuration import LIGHT_KINDS, QuorumModel, StorageKind
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QuorumModel, QuorumStorageKind
 from quorate.resources import BUILT_IN, FAMILIES
 
 ROOT = Path(__file__).parents[2]
@@ -23,7 +23,7 @@ def subjects() -> set[str]:
     section = (ROOT / "docs/explanation/design.md").read_text().partition("## 1. Promises")[2].partition("\n## ")[0]
     promises = {f"promise {number}" for number in re.findall(r"^(\d+)\. \*\*", section, re.MULTILINE)}
     assert promises, "the list of promises has moved"
-    tie_breakers = set(get_args(StorageKind)) - LIGHT_KINDS - {""}
+    tie_breakers = set(get_args(QuorumStorageKind)) - LIGHT_WITNESS_STORAGE_KINDS - {""}
     types = {*BUILT_IN, *FAMILIES} - {"replicated_disk"}  # DRBD needs its own kernel: the soak has virtual machines
     return {*promises, *get_args(QuorumModel), *tie_breakers, "fencing", "watchdog", "shared disk", *types}
 

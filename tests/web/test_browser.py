@@ -28,8 +28,8 @@ from quorate.control.cluster.fence_devices import create_device
 from quorate.control.cluster.sessions import end_session, set_password
 from quorate.control.groups.group import start_group
 from quorate.model import keys
-from quorate.model.cluster.membership import MemberRecord, NodeFailures, SuspicionRecord
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.membership import MemberRecord, NodeFailureHistory, SuspicionRecord
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.monitoring.incident import Incident, IncidentGroup
 from quorate.model.resources.node_check import NodeCheck
 from quorate.output.actions import ACTIONS
@@ -100,9 +100,9 @@ async def address(tmp_path: Path) -> AsyncIterator[tuple[NodeInMemory, str]]:
         hashed = hash_password(PASSWORD)
         await run(world, lambda view, context: set_password(view, "ann", "administrator", hashed, context))
         why = "no node can run it: node1 is down; node2 is not a possible owner of its resource site"
-        affected = IncidentGroup(id="g", name="web", former=1, owner=0, outcome="offline", why=why)
+        affected = IncidentGroup(id="g", name="web", previous_owner=1, owner=0, outcome="offline", why=why)
         incident = Incident(
-            id="7", cause="node_lost", nodes=(2,), sentence=f"node2 failed (power); offline: web, because {why}",
+            id="7", cause="node_lost", nodes=(2,), summary=f"node2 failed (power); offline: web, because {why}",
             began_s=world.wall_time_s() - 60, duration_ms=900, groups=(affected,),
         )  # fmt: skip
         await world.put((f"{keys.INCIDENT}7", incident))
@@ -222,9 +222,9 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
     suspicion = SuspicionRecord(id="m", author=1, epoch=1)
     now_s = window.world.wall_time_s()
     await window.world.put(
-        (keys.member(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion)),
-        (f"{keys.NODE_FAILURES}2", NodeFailures(failures=(now_s - 3, now_s - 2, now_s - 1))),
-        (keys.status(1, "software"), Software(can_restart=True)),
+        (keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion)),
+        (f"{keys.NODE_FAILURES}2", NodeFailureHistory(failures=(now_s - 3, now_s - 2, now_s - 1))),
+        (keys.node_status_key(1, "software"), SoftwareInfo(can_restart=True)),
     )
     for kind, name, verb in acts:
         path = f"/{kind}/{quote(name, safe='')}"

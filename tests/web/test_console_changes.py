@@ -65,7 +65,7 @@ async def test_locked_group_can_be_moved_all_the_same(browser: Browser) -> None:
     group, (site,) = world.group_id("web"), world.view.resources
     status = world.view.facts[1, group].record
     locked = ResourceStatus(state="online", flags=ResourceFlags(locked="a backup runs"))
-    await world.put((keys.status_group(1, group), replace(status, resources={site: locked})))
+    await world.put((keys.group_status_key(1, group), replace(status, resources={site: locked})))
     form = await browser.form("/groups/web/move")
     refused = await browser.http.post("/groups/web/move", data={**form, "do": "look"}, headers=OWN)
     assert "a backup runs" in refused.text
@@ -255,7 +255,7 @@ async def test_assistant_does_not_create_a_virtual_machine_that_runs_already(bro
     await browser.sign_in("ann")
     world = browser.world
     for node in (2, 3):
-        await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+        await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
     world.checks["virtual_machine"] = (NodeCheck(code="not_running", words="it is off", passed=False),)
     csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
     assert csrf_token is not None
@@ -372,7 +372,7 @@ async def test_groups_that_were_moved_together_are_moved_back_together(browser: 
     groups = {name: world.group_id(name) for name in ("second", "web")}
     revision = (await list_history(world, PageRequest(limit=1), "")).changes[0].revision
     moved = tuple(
-        MovedGroup(id=groups[name], name=name, former=node, owner=3, outcome="online")
+        MovedGroup(id=groups[name], name=name, previous_owner=node, owner=3, outcome="online")
         for name, node in (("second", 2), ("web", 1))
     )
     for name, group in groups.items():

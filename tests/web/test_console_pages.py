@@ -23,7 +23,7 @@ from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.monitoring.incident import Incident, IncidentGroup, PhaseDurations
-from quorate.model.resources.probation import digest_of
+from quorate.model.resources.probation import settings_digest
 from quorate.model.resources.replication import (
     BackupTimes,
     CommitQuorum,
@@ -90,8 +90,8 @@ async def test_every_page_needs_a_session_and_then_opens_for_a_viewer(browser: B
 async def test_page_of_nodes_shows_where_checks_fail(browser: Browser) -> None:
     await browser.world.put(
         (keys.SPEC_CHECK + "gateway", CheckSpec(name="gateway", targets=("ping://192.0.2.1",))),
-        (keys.status_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
-        (keys.status_check(2, "gateway"), CheckReport(incarnation="2.a", state="failed", problem="<no> answer")),
+        (keys.check_status_key(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
+        (keys.check_status_key(2, "gateway"), CheckReport(incarnation="2.a", state="failed", problem="<no> answer")),
     )
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
@@ -132,8 +132,8 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     await world.put(
         (keys.SPEC_RESOURCE + spec.id, replace(spec, is_replicated=True)),
         (keys.REPLICATION + spec.id, ReplicationRecord(data="d", durability=(record,))),
-        (keys.status_replica(1, spec.id), replace(replica, incarnation="1.a", details=lags)),
-        (keys.status_replica(2, spec.id), replica),
+        (keys.replica_status_key(1, spec.id), replace(replica, incarnation="1.a", details=lags)),
+        (keys.replica_status_key(2, spec.id), replica),
     )
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
@@ -151,7 +151,8 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     group = world.group_id("web")
     now = replace(world.view.assignments[group].record, phase="choose", number=99)
     await world.put(
-        (keys.ASSIGNMENT + group, now), (keys.status_replica(2, spec.id), replace(replica, number=99, position=(1,)))
+        (keys.ASSIGNMENT + group, now),
+        (keys.replica_status_key(2, spec.id), replace(replica, number=99, position=(1,))),
     )
     assert 'href="/groups/web/accept-loss"' in (await browser.http.get("/groups/web")).text
     dialog = (await browser.http.get("/groups/web/accept-loss")).text
@@ -186,7 +187,7 @@ async def test_page_of_a_change_shows_how_long_each_group_was_away(browser: Brow
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     newest = (await list_history(browser.world, PageRequest(limit=1), "")).changes[0]
-    group = MovedGroup(id="w", name="web", former=1, owner=2, outcome="online", duration_ms=2300)
+    group = MovedGroup(id="w", name="web", previous_owner=1, owner=2, outcome="online", duration_ms=2300)
     moves = PlannedMoves(revision=newest.revision, groups=(group,))
     await browser.world.put((f"{keys.PLANNED_MOVES}{newest.revision}", moves))
     assert "group web moved from node1 to node2 in 2.3 s" in (await browser.http.get("/")).text
@@ -196,7 +197,7 @@ async def test_page_of_a_change_shows_how_long_each_group_was_away(browser: Brow
 
 async def test_note_about_an_incident_is_added_on_its_page_and_a_refused_one_is_kept(browser: Browser) -> None:
     incident = Incident(
-        id="7", cause="node_lost", nodes=(2,), sentence="node2 failed: power", began_s=1.0, duration_ms=900
+        id="7", cause="node_lost", nodes=(2,), summary="node2 failed: power", began_s=1.0, duration_ms=900
     )
     await browser.world.put((f"{keys.INCIDENT}7", incident))
     await browser.person("ann", "operator")
@@ -223,7 +224,7 @@ async def test_note_about_an_incident_is_added_on_its_page_and_a_refused_one_is_
 
 async def test_viewer_reads_notes_and_cannot_write_them(browser: Browser) -> None:
     incident = Incident(
-        id="7", cause="node_lost", nodes=(2,), sentence="node2 failed: power", began_s=1.0, duration_ms=900
+        id="7", cause="node_lost", nodes=(2,), summary="node2 failed: power", began_s=1.0, duration_ms=900
     )
     await browser.world.put((f"{keys.INCIDENT}7", incident))
     await browser.person("ann", "viewer")
@@ -323,8 +324,8 @@ async def test_resource_without_news_is_shown_with_its_first_property(browser: B
     await browser.sign_in("ann")
     world, group = browser.world, browser.world.group_id("web")
     (site,) = world.view.resources_of[group].values()
-    proven = {site.id: ResourceStatus(state="online", proven_digests=(digest_of(site),))}
-    await world.put((keys.status_group(1, group), replace(world.view.facts[1, group].record, resources=proven)))
+    proven = {site.id: ResourceStatus(state="online", proven_digests=(settings_digest(site),))}
+    await world.put((keys.group_status_key(1, group), replace(world.view.facts[1, group].record, resources=proven)))
     assert 'site</a><p title="/bin/sleep 9">/bin/sleep 9</p>' in (await browser.http.get("/groups/web")).text
 
 
@@ -362,7 +363,7 @@ async def test_pages_of_nodes_say_since_when_a_node_is_down(browser: Browser) ->
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     down = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over", at_s=1_000_040_000)
-    await browser.world.put((keys.member(3), down))
+    await browser.world.put((keys.member_key(3), down))
     for path in ("/nodes", "/nodes/node3"):
         assert "down since 9 Sep 2001" in (await browser.http.get(path)).text, path
 
@@ -411,9 +412,9 @@ async def test_page_of_networks_shows_each_path_and_explains_the_worst_one(brows
 async def test_page_of_an_incident_draws_the_phases_of_each_group_to_scale(browser: Browser) -> None:
     phases = PhaseDurations(detect_ms=700, start_ms=1400)
     web = IncidentGroup(
-        id=browser.world.group_id("web"), name="web", former=2, owner=1, outcome="online", durations=phases
+        id=browser.world.group_id("web"), name="web", previous_owner=2, owner=1, outcome="online", durations=phases
     )
-    incident = Incident(id="7", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=2100)
+    incident = Incident(id="7", cause="node_lost", nodes=(2,), summary="node2 failed", began_s=1.0, duration_ms=2100)
     await browser.world.put((f"{keys.INCIDENT}7", replace(incident, groups=(web,))))
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")

@@ -18,7 +18,7 @@ from loop_clock import leap
 
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.common_properties import CLASSES
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.output.service_templates import TEMPLATES
 from quorate.ports.worker import by_reference
 from quorate.schema.support import ResourceLog, ResourceLogRequest
@@ -130,7 +130,7 @@ async def test_remedy_for_the_whole_cluster_has_a_dialog(admin: Browser) -> None
 async def test_red_box_has_the_log_of_the_failed_resource_but_not_for_a_viewer(admin: Browser) -> None:
     await BAD_STATES["failed"].cause(admin.world)
     for node in (2, 3):  # nobody would answer for them
-        await admin.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation="a")))
+        await admin.world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation="a")))
     for path in ("/", "/groups/web", "/resources/web%2Fsite", "/resources/web%2Fsite/log"):
         assert f"node1 {LOG[1]}" in words_of(await read(admin, path)), path
     await admin.person("bob", "viewer")
@@ -189,7 +189,7 @@ async def test_search_in_changes_waits_for_its_worker_and_shows_a_failure(admin:
 
 
 async def test_groups_are_at_risk_if_the_next_loss_costs_the_majority(admin: Browser) -> None:
-    await admin.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await admin.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert "at risk, 1" in await read(admin, "/groups")
     assert "the cluster has no majority, and web stops" in await read(admin, "/groups/web")
     assert "#m-risk" in re.findall(r'<p class="state">.*', await read(admin, "/quorum"))[0]
@@ -203,7 +203,7 @@ async def test_list_of_groups_shows_and_finds_addresses(admin: Browser) -> None:
 
 
 def test_only_few_settings_have_no_heading_of_their_own() -> None:
-    names = {one.name for kind in ("cluster", "group", "resource") for one in CLASSES[kind].settable}
+    names = {one.name for kind in ("cluster", "group", "resource") for one in PROPERTY_SCHEMAS[kind].settable}
     general = {"description", "managed_by", "address", "time_zone", "default_network_role"}
     assert {name for name in names if section_of(name) == GENERAL} == general
 

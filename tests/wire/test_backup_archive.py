@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from quorate.model.backup.archive import BACKUP_FORMAT, BackupEntry, BackupManifest
+from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupEntry, BackupManifest
 from quorate.model.base import CorruptData, replace
 from quorate.wire.backup_archive import MAX_ENTRIES, entries_digest, entry_lines, read_archive, write_archive
 
@@ -16,7 +16,7 @@ ENTRIES = (BackupEntry(key="a/1", value=b'{"x":1}'), BackupEntry(key="b", value=
 
 def manifest(lines: bytes) -> BackupManifest:
     return BackupManifest(
-        format=BACKUP_FORMAT, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
+        format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
         entries=len(ENTRIES), size_bytes=len(lines), sha256=entries_digest(lines),
     )  # fmt: skip
 
@@ -88,7 +88,7 @@ def test_backup_archive_with_additional_members_or_too_many_keys_is_refused() ->
 
 def test_backup_archive_of_a_newer_format_or_with_a_wrong_key_count_is_refused() -> None:
     lines = entry_lines(ENTRIES)
-    newer = write_archive(replace(manifest(lines), format=BACKUP_FORMAT + 1), lines)
+    newer = write_archive(replace(manifest(lines), format=BACKUP_FORMAT_VERSION + 1), lines)
     with pytest.raises(CorruptData, match="reads only formats up to"):
         read_archive(newer, "x")
     short = write_archive(replace(manifest(lines), entries=9), lines)

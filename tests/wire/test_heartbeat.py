@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.network.sessions import Envelope
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.loop import Send, SentinelLoop
 from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, VERSION, BadDatagram, Frame, _mac, decode_frame, encode_frame
 
@@ -39,10 +39,12 @@ def test_heartbeat_in_a_cluster_of_64_nodes_fits_one_ethernet_frame() -> None:
         mutual=everybody,
         ended="64." + "e" * 12,
         boot_id="b" * 45,
-        log=MemberLog("f" * 16, 10**12),
+        log=RaftLogPosition("f" * 16, 10**12),
     )
     envelope = Envelope(2**56, 2**56, 10**9, 123456.789012345, 10**6)
-    assert len(encode_frame(Frame(beat, envelope, seen_log=MemberLog("f" * 16, 10**12)), KEY)) <= FRAME_LIMIT_BYTES
+    assert (
+        len(encode_frame(Frame(beat, envelope, seen_log=RaftLogPosition("f" * 16, 10**12)), KEY)) <= FRAME_LIMIT_BYTES
+    )
 
 
 @given(position=st.integers(min_value=0), change=st.integers(min_value=1, max_value=255))

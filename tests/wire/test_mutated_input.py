@@ -39,7 +39,7 @@ from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.network.sessions import Envelope
 from quorate.core.quorum.member_health import find_failure_cause, parse_fsync_metrics
 from quorate.model import keys
-from quorate.model.backup.archive import BACKUP_FORMAT, BackupEntry, BackupManifest
+from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupEntry, BackupManifest
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import CorruptData, Value, decode, encode
@@ -47,9 +47,9 @@ from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.light_address import parse_light_address
-from quorate.model.quorum.light_witness import LightRecord
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.light_address import parse_light_witness_address
+from quorate.model.quorum.light_witness import LightWitnessRecord
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.resources.dependency import parse_dependency
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.node.etcd.release_check import parse_version
@@ -86,7 +86,7 @@ def sealed(body: bytes) -> bytes:
 
 
 def body_of(message: Heartbeat | Acknowledgement) -> bytes:
-    frame = heartbeat.Frame(message, SESSION, seen_log=MemberLog("a", 4))
+    frame = heartbeat.Frame(message, SESSION, seen_log=RaftLogPosition("a", 4))
     return heartbeat.encode_frame(frame, KEY)[len(heartbeat.VERSION) + heartbeat.MAC_BYTES :]
 
 
@@ -114,7 +114,7 @@ def backup_of(objects: bytes) -> bytes:
     ]
     lines = backup_archive.entry_lines(tuple(entries))
     manifest = BackupManifest(
-        format=BACKUP_FORMAT, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
+        format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
         entries=len(entries), size_bytes=len(lines), sha256=backup_archive.entries_digest(lines),
     )  # fmt: skip
     return backup_archive.write_archive(manifest, lines)
@@ -152,7 +152,9 @@ def line(key: str, value: Value) -> bytes:
 
 
 SENDER: Final = Peer(2, "2.a")
-BEAT: Final = Heartbeat(SENDER, 3, 1.5, 4, up=True, heard=(1, 3), mutual=(1,), log=MemberLog("b", 9), log_in_use=True)
+BEAT: Final = Heartbeat(
+    SENDER, 3, 1.5, 4, up=True, heard=(1, 3), mutual=(1,), log=RaftLogPosition("b", 9), log_in_use=True
+)
 CLAIM: Final = claim_block.encode(Claim("c", 1, "s", 3, Progress(1, 2)), yielded=False)
 TREE: Final = FileTree(entries=())
 HELD: Final = handles.Register(1, "h", "r", handles.ProcessHandle(1, 2))
@@ -170,7 +172,7 @@ KEPT: Final = (
             id="r", name="site", type="generic_application", group="g", properties={"command_line": "x", "user": "root"}
         ),
     ),
-    line(f"{keys.SPEC_FENCE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"})),
+    line(f"{keys.SPEC_FENCE_DEVICE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"})),
 )
 JOINING: Final = EnrolmentRequest(
     secret="00", name="n4", networks={"a": "10.0.0.4/24"}, certificate_request="x", version="1"
@@ -189,7 +191,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "sentinel channel": Parser(
         channel.decode,
         (
-            channel.encode(channel.MemberProgress(MemberLog("a", 1), in_use=True, led=True)),
+            channel.encode(channel.MemberProgress(RaftLogPosition("a", 1), in_use=True, led=True)),
             channel.encode(channel.Pace(FAST_TIMINGS, {2: (50.0, 150.0)})),
             channel.encode(SuspendLimits((GroupLimit("g", 60.0, ("r",)),))),
         ),
@@ -218,7 +220,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "compressed file tree": Parser(
         lambda data: file_tree.unpack_tree(data, "it"), (zlib.compress(encode(TREE)),), (CorruptData,)
     ),
-    "seen members": Parser(seen_logs.decode, (seen_logs.encode({1: MemberLog("a", 2)}),), (ValueError,)),
+    "seen members": Parser(seen_logs.decode, (seen_logs.encode({1: RaftLogPosition("a", 2)}),), (ValueError,)),
     "record": Parser(
         lambda data: decode(data, NodeSpec, "it"),
         (encode(NodeSpec(node=1, name="n", addresses={"a": "10.0.0.1"}, fabric_address="100.64.0.1")),),
@@ -242,7 +244,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     ),
     "dependency": Parser(lambda data: parse_dependency(data.decode(errors="replace")), (b"[a] and ([b] or [c])",)),
     "light witness": Parser(
-        lambda data: parse_light_address("s3", data.decode(errors="replace")),
+        lambda data: parse_light_witness_address("s3", data.decode(errors="replace")),
         (b"s3://bucket/p?region=eu-1",),
         (Refused,),
     ),
@@ -276,8 +278,8 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (b"etcd Version: 3.4.23\n", b"etcd_disk_wal_fsync_duration_seconds_sum 1.5\n", b'{"msg":"panic:","error":"x"}'),
     ),
     "record of a light witness": Parser(
-        lambda data: decode(data, LightRecord, "it"),
-        (encode(LightRecord(cluster="c", generation=3, holder=1, claim="a")),),
+        lambda data: decode(data, LightWitnessRecord, "it"),
+        (encode(LightWitnessRecord(cluster="c", generation=3, holder=1, claim="a")),),
         (CorruptData,),
     ),
     "reservation of a disk": Parser(

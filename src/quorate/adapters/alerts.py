@@ -18,8 +18,8 @@ from urllib.parse import urlsplit
 from quorate.files.path_rights import UNSAFE_PROGRAM_HINT, writable_code_problem
 from quorate.model.base import encode
 from quorate.model.monitoring.alerts import AlertReceiver
-from quorate.model.security.secret_mask import SecretMask, complete_lines
-from quorate.model.security.secret_rule import secret_parts
+from quorate.model.security.secret_mask import SecretMask, decode_complete_lines
+from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
@@ -46,7 +46,7 @@ class RealAlertSender:
         """Deliver an alert. Return the error message, or an empty string on success."""
         try:
             async with asyncio.timeout(DELIVERY_TIMEOUT_S + 5):
-                match receiver.way:
+                match receiver.mode:
                     case "mail":
                         return await in_thread(_send_mail, receiver, secrets, message)
                     case "webhook":
@@ -151,7 +151,7 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         return f"no response within {DELIVERY_TIMEOUT_S:g} s" if problem.timed_out else _sanitize(str(problem), secrets)
     if 200 <= response.status < 300:
         return ""
-    text = complete_lines(response.content, MAX_RESPONSE_BYTES)
+    text = decode_complete_lines(response.content, MAX_RESPONSE_BYTES)
     return _sanitize(_with_detail(f"status {response.status}", text), secrets)
 
 
@@ -186,5 +186,5 @@ def _with_detail(what: str, detail: str) -> str:
 
 
 def _sanitize(text: str, secrets: Mapping[str, str]) -> str:
-    text = SecretMask(secret_parts(list(secrets.values()))).mask(text)
+    text = SecretMask(substrings_to_mask(list(secrets.values()))).mask(text)
     return " ".join(text.split())[:MAX_ERROR_CHARS]

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.path_rights import writable_code_problem
-from quorate.model.cluster.fencing import RESERVED, is_agent
-from quorate.model.security.secret_mask import SecretMask, complete_lines
-from quorate.model.security.secret_rule import secret_parts
+from quorate.model.cluster.fencing import RESERVED_AGENT_PARAMETERS, is_fence_agent_name
+from quorate.model.security.secret_mask import SecretMask, decode_complete_lines
+from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.ports.fencing import AgentResult
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import fixed_environment
@@ -41,11 +41,11 @@ class FenceAgentRunner:
 
     def has(self, agent: str) -> bool:
         """Return True if a fence agent with this name is installed."""
-        return is_agent(agent) and os.access(self._directory / agent, os.X_OK)
+        return is_fence_agent_name(agent) and os.access(self._directory / agent, os.X_OK)
 
     async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentResult:
         """Run a fence agent and return its result. It is killed after `timeout_s`, or on cancellation."""
-        if not is_agent(agent):  # the name comes from the store, and this process is root
+        if not is_fence_agent_name(agent):  # the name comes from the store, and this process is root
             return AgentResult(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
         program = self._directory / agent
         if reason := writable_code_problem((str(program),)):
@@ -82,6 +82,6 @@ def _quote(value: str) -> str:
 
 def output_tail(printed: bytes, inputs: Mapping[str, str]) -> str:
     """Return the tail of a fence agent's output as one line, masking its parameters, which may be secret."""
-    values = [value for name, value in inputs.items() if name not in RESERVED]
-    text = complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
-    return " ".join(SecretMask(secret_parts(values)).mask(text).split())[-MAX_REPORTED_OUTPUT_CHARS:]
+    values = [value for name, value in inputs.items() if name not in RESERVED_AGENT_PARAMETERS]
+    text = decode_complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
+    return " ".join(SecretMask(substrings_to_mask(values)).mask(text).split())[-MAX_REPORTED_OUTPUT_CHARS:]

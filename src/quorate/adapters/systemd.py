@@ -113,9 +113,11 @@ async def unit_status(unit: str) -> UnitStatus:
 
 async def inspect_unit(unit: str) -> tuple[UnitStatus, UnitAnalysis]:
     """Return a unit's state and its configuration, including related units. Raises SystemdFailed."""
-    known = {unit: await show_unit_properties(unit, *_STATE, *unit_analysis.PROPERTIES)}
+    known = {unit: await show_unit_properties(unit, *_STATE, *unit_analysis.ANALYZED_UNIT_PROPERTIES)}
     while missing := set().union(*map(unit_analysis.related_units, known.values())) - known.keys():
-        known |= {other: await show_unit_properties(other, *unit_analysis.PROPERTIES) for other in missing}
+        known |= {
+            other: await show_unit_properties(other, *unit_analysis.ANALYZED_UNIT_PROPERTIES) for other in missing
+        }
     return _status(unit, known[unit]), unit_analysis.analyze_unit(unit, known)
 
 

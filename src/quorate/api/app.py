@@ -66,7 +66,7 @@ from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.catalogue import http_status
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.ports.worker import Worker
 from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
@@ -463,7 +463,9 @@ _INTERNAL_ERROR: Final = error("internal_fault")
 
 async def _no_route(request: Request, problem: Exception) -> Response:
     assert isinstance(problem, HTTPException)
-    found = error("route_unknown", method=request.method, path=quoted(request.scope["path"]), problem=problem.detail)
+    found = error(
+        "route_unknown", method=request.method, path=quote_name(request.scope["path"]), problem=problem.detail
+    )
     return _problem_response((found,), problem.status_code)
 
 

@@ -30,7 +30,7 @@ from quorate.control.execution.worker_context import worker_for_caller
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.problems import Refused, error, quoted
+from quorate.model.problems import Refused, error, quote_name
 from quorate.ports.worker import Worker
 from quorate.schema.changes import ChangeResponse
 
@@ -138,7 +138,7 @@ class ApiCall(LocalValue, Generic[InputT]):
         change_id, follow = self.query.get("change_id"), self.query.get("follow")
         if change_id is None or self.is_preview:
             if follow is not None:
-                raise Refused([error("change_id_form", where="change_id", id=quoted(""))])
+                raise Refused([error("change_id_form", where="change_id", id=quote_name(""))])
             return await handler(self)
         looks_first = not makes_one_change or follow is not None or not is_recent_change_id(self.context, change_id)
         committed = await self._find_committed(handler, change_id) if looks_first else None

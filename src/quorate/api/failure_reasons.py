@@ -25,10 +25,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
-from quorate.model.messages.message import with_kind
-from quorate.model.problems import Problem, error, limited_problems, warning
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.workload import CORE_GROUP, should_be_online, wants_online
+from quorate.model.messages.message import with_node_prefix
+from quorate.model.problems import Problem, error, to_capped_problems, warning
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.workload import CORE_GROUP_ID, is_desired_online, should_be_online
 
 MAX_REPORTED_FINDINGS: Final = 3
 
@@ -64,14 +64,14 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         steps = "; ".join(found.remedies_for(why)) or details
         return error("group_does_not_run", where=name, group=name, reason=why, steps=steps)
 
-    return tuple(limited_problems(found.causes(), problem))
+    return tuple(to_capped_problems(found.causes(), problem))
 
 
 def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]:
     """Return a warning that says why a changed group is not online yet, or () if nothing is awaited."""
     view = context.view
     group = _group_of(view, done)
-    if group not in view.groups or not wants_online(view.intent(group)):
+    if group not in view.groups or not is_desired_online(view.intent(group)):
         return ()
     if replica_request_node(view, done):
         return (replica_request_problem(view, done, context.wall_time_s()),)
@@ -91,8 +91,10 @@ def _group_of(view: ClusterView, done: ChangeResult) -> str:
     """Return the ID of the group that a change concerns, or else the changed object's ID."""
     resource = view.resources.get(done.id)
     group = resource.record.group if resource else done.id
-    group = group if group in view.groups else stored_id(group)  # the cloned group explains a missing instance
-    return CORE_GROUP if group == view.cluster_spec.id else group
+    group = (
+        group if group in view.groups else strip_instance_suffix(group)
+    )  # the cloned group explains a missing instance
+    return CORE_GROUP_ID if group == view.cluster_spec.id else group
 
 
 def _is_running(view: ClusterView, group: str) -> bool:
@@ -128,13 +130,15 @@ def _wrong_node_problem(view: ClusterView, group: str, began_s: float) -> Proble
         if known_group != group or node == now.owner:
             continue
         for resource, status in known.record.resources.items():
-            recent = node == now.former or status.failed_at_s >= began_s - MAX_CLOCK_SKEW_S
+            recent = node == now.previous_owner or status.failed_at_s >= began_s - MAX_CLOCK_SKEW_S
             if status.last_failure and recent and resource in view.resources:
                 failure = status.failed_at_s, f"{view.resources[resource].record.name}: {status.last_failure}"
                 failures[node] = max(failure, failures.get(node, failure))
     if failures:
         failed_nodes = sorted(failures, key=failures.__getitem__)  # the first one is the target node
-        tried = " or on ".join(f"{with_kind(node_name(view, node))} ({failures[node][1]})" for node in failed_nodes)
+        tried = " or on ".join(
+            f"{with_node_prefix(node_name(view, node))} ({failures[node][1]})" for node in failed_nodes
+        )
         target = node_name(view, failed_nodes[0])
         return error("group_failed_on_target", where=name, group=name, tried=tried, target=target, node=here)
     if now.reasons:

@@ -16,7 +16,7 @@ from quorate.control.execution.executor import ChangeOutcomeUnknown, Temporarily
 from quorate.core.network.paths import PathState, rank_networks
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
-from quorate.model.quorum.witness_host import WitnessedNode
+from quorate.model.quorum.witness_host import WitnessPeerNode
 from quorate.runtime.http_clients import HttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
 from quorate.runtime.overriding import override
@@ -73,7 +73,7 @@ class Forwarder:
         return response if status == HTTPStatus.OK else None
 
     async def forward(
-        self, node: NodeSpec | WitnessedNode, method: str, target: str, body: bytes, caller: Caller | None
+        self, node: NodeSpec | WitnessPeerNode, method: str, target: str, body: bytes, caller: Caller | None
     ) -> tuple[int, bytes]:
         """Send a request to another node on behalf of `caller`, and return the HTTP status and body.
 

@@ -18,7 +18,7 @@ from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.model.base import DECODING_ERRORS, Value, prepare_type
-from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name, to_capped_problems
 
 ValueT = TypeVar("V", bound=Value)
 
@@ -33,7 +33,7 @@ def truncate_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
     """Truncate a list of errors and warnings to the maximum for one API response. Idempotent."""
     if len(problems) <= MAX_SHOWN_PROBLEMS + 1:
         return problems
-    return tuple(limited_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
+    return tuple(to_capped_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
 
 
 def parse_body(data: bytes, kind: type[ValueT], *, is_large: bool = False) -> ValueT:
@@ -75,7 +75,7 @@ def parse_fields(raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
         except DECODING_ERRORS as problem:
             why = str(problem)[:MAX_ERROR_CHARACTERS]  # the message can contain the whole invalid value
             problems.append(error("field_ill_typed", where=name, field=name, problem=why))
-    problems = limited_problems(unknown, lambda one: _unknown_field(one, fields)) + problems
+    problems = to_capped_problems(unknown, lambda one: _unknown_field(one, fields)) + problems
     missing = [name for name, field in fields.items() if field.required and name not in raw]
     problems += [error("field_missing", where=name, field=name) for name in missing]
     if problems:
@@ -122,7 +122,7 @@ def parse_seconds_parameter(text: str | None, name: str) -> float | None:
     except ValueError:
         seconds = -1.0
     if not 0 <= seconds < float("inf"):
-        raise Refused([error("parameter_not_seconds", where=name, parameter=name, value=quoted(text))])
+        raise Refused([error("parameter_not_seconds", where=name, parameter=name, value=quote_name(text))])
     return seconds
 
 
@@ -133,7 +133,7 @@ def parse_limit_parameter(text: str | None) -> int | None:
     """
     limit = parse_uint(text or "")
     if text is not None and (limit is None or not 0 < limit <= MAX_PAGE_SIZE):
-        raise Refused([error("limit_invalid", where="limit", limit=quoted(text), most=MAX_PAGE_SIZE)])
+        raise Refused([error("limit_invalid", where="limit", limit=quote_name(text), most=MAX_PAGE_SIZE)])
     return limit
 
 
@@ -143,4 +143,4 @@ def parse_flag_parameter(text: str | None, name: str) -> bool:
         return False
     if text.casefold() in {"true", "1", "yes"}:
         return True
-    raise Refused([error("parameter_not_flag", where=name, parameter=name, value=quoted(text))])
+    raise Refused([error("parameter_not_flag", where=name, parameter=name, value=quote_name(text))])

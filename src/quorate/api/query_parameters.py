@@ -14,9 +14,9 @@ from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.control.history.past_changes import DEFAULT_PAGE_SIZE
 from quorate.control.queries.availability import MONTH_PATTERN
 from quorate.model.base import LocalValue, field
-from quorate.model.common_properties import CLASSES
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.history.change_id import CHANGE_ID_PATTERN, change_id_time_s
-from quorate.model.problems import Refused, error, limited_problems, quoted
+from quorate.model.problems import Refused, error, quote_name, to_capped_problems
 
 MAX_REASON_CHARACTERS: Final = 1000
 """Maximum length of a reason. Each change stores its reason in the history, and often in the object too."""
@@ -69,7 +69,7 @@ QUERY_PARAMETERS: Final = {
     "on": QueryParameter("The name of the resource on which the other one would depend.", required=True),
     "path": QueryParameter("The path of the file or directory.", required=True),
     "text": QueryParameter("Return only entries that contain this text. Upper and lower case do not matter."),
-    "kind": QueryParameter("Return only objects of this kind.", {"type": "string", "enum": list(CLASSES)}),
+    "kind": QueryParameter("Return only objects of this kind.", {"type": "string", "enum": list(PROPERTY_SCHEMAS)}),
     "object": QueryParameter("Return only this object, which is given by its name or id."),
     "managed_by": QueryParameter("Return only the objects that the configuration file with this mark has."),
     "group": QueryParameter("Return only incidents of the group with this name."),
@@ -104,7 +104,7 @@ def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
 
     Values are validated here because not every request reads all its parameters. A preview, for example, never waits.
     """
-    problems = limited_problems(
+    problems = to_capped_problems(
         [name for name in given if name not in known],
         lambda name: unknown_value_error("parameter", name, known, name),
     )
@@ -128,8 +128,8 @@ def _check_value(name: str, value: str) -> None:
         case _ if name == "reason" and len(value) > MAX_REASON_CHARACTERS:
             raise Refused([error("reason_too_long", where=name, length=len(value), most=MAX_REASON_CHARACTERS)])
         case _ if name == "change_id" and change_id_time_s(value) is None:
-            raise Refused([error("change_id_form", where=name, id=quoted(value))])
-        case _ if name == "kind" and value not in CLASSES:
-            raise Refused([unknown_value_error("class", value, CLASSES, name)])
+            raise Refused([error("change_id_form", where=name, id=quote_name(value))])
+        case _ if name == "kind" and value not in PROPERTY_SCHEMAS:
+            raise Refused([unknown_value_error("class", value, PROPERTY_SCHEMAS, name)])
         case _:
             pass

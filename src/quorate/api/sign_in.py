@@ -25,8 +25,8 @@ from quorate.control.execution.executor import ChangeOutcomeUnknown, Temporarily
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.problems import Refused, error
-from quorate.model.records import Put, guard
-from quorate.model.security.sessions import ConsoleSession, Password
+from quorate.model.records import Put, unchanged_guard
+from quorate.model.security.sessions import ConsoleSession, PasswordRecord
 from quorate.model.text.log_rate_limit import LogRateLimiter
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
@@ -77,7 +77,7 @@ class SessionManager:
             and (later := sessions.extend_session(known.record, now_s)) is not None
         ):
             key = keys.SESSION + own
-            task = start_task(self._extend(key, guard(key, known), later), "longer session")
+            task = start_task(self._extend(key, unchanged_guard(key, known), later), "longer session")
             self._extensions.add(task)
             task.add_done_callback(self._extensions.discard)
         return user
@@ -145,7 +145,7 @@ class SessionManager:
                 new_change_context(self._context, self._context.view.sessions[own].record.name, ""),
             )
 
-    async def _check_password(self, request: SignInRequest) -> Password:
+    async def _check_password(self, request: SignInRequest) -> PasswordRecord:
         self._check_backoff(request.source)
         if self._waiting >= MAX_PENDING_SIGN_INS:
             raise Refused([error("sign_in_delayed", where="password", seconds=1)])

@@ -14,7 +14,7 @@ from typing import Final
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
-from quorate.model.problems import Refused, error, quoted
+from quorate.model.problems import Refused, error, quote_name
 
 MAX_TEXT_LIST_OBJECTS: Final = 500
 """Maximum number of groups or resources in a list that is returned as text."""
@@ -34,7 +34,7 @@ def requested_text_width(accepted: str) -> int | None:
     if name != "width":
         return 0
     if not width.isdecimal() or len(width) > len(str(MAX_TERMINAL_WIDTH)) or not 0 < int(width) <= MAX_TERMINAL_WIDTH:
-        raise Refused([error("text_width", where="accept", width=quoted(width), most=MAX_TERMINAL_WIDTH)])
+        raise Refused([error("text_width", where="accept", width=quote_name(width), most=MAX_TERMINAL_WIDTH)])
     return int(width)
 
 

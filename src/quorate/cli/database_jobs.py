@@ -11,7 +11,12 @@ from quorate.cli.questions import prompt
 from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import echo
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
-from quorate.model.resources.database_jobs import DATABASE_TYPE, NO_BACKUPS, DatabaseJob, DatabaseJobRequest
+from quorate.model.resources.database_jobs import (
+    NO_BACKUPS_MESSAGE,
+    POSTGRESQL_TYPE,
+    DatabaseJobRequest,
+    DatabaseJobStatus,
+)
 from quorate.schema.groups import AdoptionRequest
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import GroupView
@@ -25,11 +30,11 @@ def fetch_group_owner(session: Session, group: str) -> str:
     return session.fetch(GroupView, "groups", group).owner
 
 
-def run_job(session: Session, node: str, request: DatabaseJobRequest) -> DatabaseJob:
+def run_job(session: Session, node: str, request: DatabaseJobRequest) -> DatabaseJobStatus:
     """Run a PostgreSQL job on a node, and poll until it has finished. Raise Refused if it fails."""
     shown, pause_s = "", 0.05
     while not (
-        job := session.cluster.request(DatabaseJob, "POST", "nodes", node, "database-job", body=request)
+        job := session.cluster.request(DatabaseJobStatus, "POST", "nodes", node, "database-job", body=request)
     ).is_done:
         if job.progress != shown and not session.as_json:
             echo(f"{node}: {(shown := job.progress)}", err=True)
@@ -37,7 +42,7 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
     return job
 
 
-def archive_commits(session: Session, group: str, *, is_needed: bool) -> DatabaseJob:
+def archive_commits(session: Session, group: str, *, is_needed: bool) -> DatabaseJobStatus:
     """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits.
 
     With `is_needed`, raise Refused if the primary is running but cannot archive.
@@ -46,11 +51,11 @@ def archive_commits(session: Session, group: str, *, is_needed: bool) -> Databas
     try:
         return run_job(session, found.owner, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="archive"))
     except Refused as refusal:
-        if NO_BACKUPS in refusal.problems[0].what:
+        if NO_BACKUPS_MESSAGE in refusal.problems[0].what:
             raise
-        if is_needed and any(one.type == DATABASE_TYPE and one.state == "online" for one in found.resources):
+        if is_needed and any(one.type == POSTGRESQL_TYPE and one.state == "online" for one in found.resources):
             raise Refused([error("commits_not_archived", group=group, why=refusal.problems[0].what)]) from None
-        return DatabaseJob()
+        return DatabaseJobStatus()
 
 
 def confirm_adoption(group: str, node: str, directory: str) -> None:
@@ -88,7 +93,9 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
     If interrupted, print the commands that remain to be run.
     """
     require_adoptable(session, group, node)  # the restore can have taken hours
-    job = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=directory, will_adopt=True)
+    job = DatabaseJobRequest(
+        group=group, id=secrets.token_hex(4), action="inspect", directory=directory, will_adopt=True
+    )
     run_job(session, node, job)
     session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=directory)
     try:

@@ -12,7 +12,7 @@ import click
 
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.suggestions import suggest_command
-from quorate.model.problems import Problem, Refused, error, quoted, similar_name
+from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name
 
 
 def classify_exception(failure: Exception, argv: Sequence[str] = ()) -> tuple[Sequence[Problem], ExitStatus] | None:
@@ -62,11 +62,11 @@ def _usage_problem(wrong: click.UsageError, argv: Sequence[str]) -> Problem:
     match wrong:
         case click.NoSuchOption(option_name=name):
             known = [option for parameter in current.params for option in parameter.opts]
-            return error("option_unknown", similar=similar_name(name, known), command=command, option=name)
+            return error("option_unknown", similar=suggest_name(name, known), command=command, option=name)
         case click.NoSuchCommand(command_name=name):
             known = current.list_commands(context) if isinstance(current, click.Group) else []
             meant = suggest_command(command.partition(" ")[2], name, known, argv)
-            return error("command_unknown", similar=meant, command=command, name=quoted(name))
+            return error("command_unknown", similar=meant, command=command, name=quote_name(name))
         case click.BadOptionUsage(option_name=name):
             return error(
                 "option_form", option=name, problem=_as_clause(wrong.message).removeprefix(f"option {name!r} ")

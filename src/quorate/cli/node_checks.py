@@ -32,7 +32,7 @@ def run_preflight(session: Session, request: CanRunRequest, *, needs_address: bo
     """
     from quorate.client.errors import OutcomeUnknown, Unavailable
     from quorate.model.problems import Refused, error, warning
-    from quorate.model.resources.node_check import PATH_SAFE
+    from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE
     from quorate.schema.can_run import CanRunResponse
 
     try:
@@ -44,7 +44,7 @@ def run_preflight(session: Session, request: CanRunRequest, *, needs_address: bo
             raise Refused([error("address_on_no_node", where="--address", finding=one.what)])
     found = [
         warning("path_unsafe_on_nodes", where=f"properties.{one.property}", finding=one.what)
-        if one.code == PATH_SAFE
+        if one.code == PATH_SAFE_CHECK_CODE
         else warning(
             "node_check_failed",
             where="type" if one.property == "type" else f"properties.{one.property}",

@@ -25,9 +25,9 @@ DEFAULT_SSH_COMMAND: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 def validate_hosts(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:
     """Reject HOST arguments that ssh would parse as options, which could run arbitrary commands."""
     if wrong := [host for host in hosts if host.startswith("-") or host_name_of(host).startswith("-")]:
-        from quorate.model.problems import Refused, error, quoted
+        from quorate.model.problems import Refused, error, quote_name
 
-        raise Refused([error("host_is_option", where="HOST", host=quoted(host)) for host in wrong])
+        raise Refused([error("host_is_option", where="HOST", host=quote_name(host)) for host in wrong])
     return hosts
 
 

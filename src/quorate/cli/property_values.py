@@ -12,7 +12,7 @@ from typing import NoReturn
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, parse_pairs
 from quorate.model.problems import Refused, error
-from quorate.model.resources.node_values import property_of
+from quorate.model.resources.node_values import override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
 from quorate.output.property_value import split_list
 
@@ -26,8 +26,12 @@ def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) ->
     `NAME=` without a value restores the default of the property. `find` returns the definition of a property.
     """
     texts = parse_pairs(option, given)
-    known = {name: find(property_of(name)) for name in texts}
-    secret = [property_of(name) for name, found in known.items() if texts[name] and found is not None and found.secret]
+    known = {name: find(override_property_name(name)) for name in texts}
+    secret = [
+        override_property_name(name)
+        for name, found in known.items()
+        if texts[name] and found is not None and found.secret
+    ]
     if secret:
         raise Refused([error("secret_in_arguments", property=name) for name in secret])
     return {name: _value(known[name], text) for name, text in texts.items()}
@@ -38,10 +42,10 @@ def change_properties(session: Session, kind: str, option: str, given: Iterable[
 
     `kind` is the class of the object, and `given` contains the values of the option or argument `option`.
     """
-    from quorate.model.common_properties import CLASSES, find_common
+    from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
     from quorate.schema.changes import PropertyChange
 
-    values = parse_properties(option, given, lambda name: find_common(CLASSES[kind].settable, name))
+    values = parse_properties(option, given, lambda name: find_common_property(PROPERTY_SCHEMAS[kind].settable, name))
     session.finish(session.change("PATCH", *path, body=PropertyChange(properties=values)), "changed")
 
 

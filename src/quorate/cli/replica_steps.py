@@ -15,7 +15,7 @@ from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.text.formatting import join_names, readable
+from quorate.model.text.formatting import humanize_identifier, join_names
 from quorate.runtime.threads import in_thread, start_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaChoice
@@ -126,7 +126,11 @@ def _wait_for_replicas(session: Session, group: str) -> ReplicationView:
 
 
 def _state(found: ReplicationView, node: str) -> str:
-    states = (f"{readable(one.role)}: {one.detail}" for one in found.replicas if one.node.casefold() == node.casefold())
+    states = (
+        f"{humanize_identifier(one.role)}: {one.detail}"
+        for one in found.replicas
+        if one.node.casefold() == node.casefold()
+    )
     return next(states, "unknown").removesuffix(": ")
 
 

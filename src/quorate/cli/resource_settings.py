@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from quorate.cli.property_values import parse_properties, read_secret_properties
-from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common
+from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_property
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 
 if TYPE_CHECKING:
@@ -86,10 +86,10 @@ def parse_resource_properties(
     """
 
     def find_shared(name: str) -> PropertyDefinition | None:
-        return find_common(RESOURCE_PROPERTIES, name) if find(name) is None else None
+        return find_common_property(RESOURCE_PROPERTIES, name) if find(name) is None else None
 
     shared = [word for word in given if find_shared(word.partition("=")[0])]
     private = parse_properties("--set", [word for word in given if word not in shared], find)
     shared += [f"{name}={text}" for name, text in options.items() if text is not None]
-    common = parse_properties("--set", shared, lambda name: find_common(RESOURCE_PROPERTIES, name))
+    common = parse_properties("--set", shared, lambda name: find_common_property(RESOURCE_PROPERTIES, name))
     return private | read_secret_properties(secrets, find), common

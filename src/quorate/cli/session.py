@@ -123,9 +123,9 @@ class Session:
 
     def print_json(self, value: object) -> None:
         """Print a value as JSON with every field."""
-        from quorate.model.base import with_all_fields
+        from quorate.model.base import to_builtins_with_defaults
 
-        echo_json(with_all_fields(value), indent=2)
+        echo_json(to_builtins_with_defaults(value), indent=2)
 
     def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
         """Print the outcome of a change, and exit with the matching status.
@@ -332,7 +332,7 @@ def local_command(function: Callable[Concatenate[Session, P], None]) -> Callable
 
 def parse_pairs(option: str, given: Iterable[str], form: str = "NAME=VALUE") -> dict[str, str]:
     """Parse `NAME=VALUE` arguments into a dictionary. Raise Refused for malformed or duplicate ones."""
-    from quorate.model.problems import Refused, error, limited_problems, quoted
+    from quorate.model.problems import Refused, error, quote_name, to_capped_problems
 
     found: dict[str, str] = {}
     wrong: list[str] = []
@@ -344,8 +344,10 @@ def parse_pairs(option: str, given: Iterable[str], form: str = "NAME=VALUE") -> 
         elif name in found and name not in repeated:
             repeated.append(name)
         found[name] = value
-    problems = limited_problems(wrong, lambda entry: error("pair_form", option=option, given=quoted(entry), form=form))
-    problems += limited_problems(repeated, lambda name: error("name_given_twice", option=option, name=name))
+    problems = to_capped_problems(
+        wrong, lambda entry: error("pair_form", option=option, given=quote_name(entry), form=form)
+    )
+    problems += to_capped_problems(repeated, lambda name: error("name_given_twice", option=option, name=name))
     if problems:
         raise Refused(problems)
     return found

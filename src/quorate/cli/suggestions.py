@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from quorate.model.problems import similar_name
+from quorate.model.problems import suggest_name
 
 _SYNONYMS: Final = (
     ("delete", "evict", "destroy", "revoke", "unregister", "leave", "remove", "rm", "del"),
@@ -58,5 +58,5 @@ def suggest_command(noun: str, word: str, known: Collection[str], typed: Collect
     if meant := EQUIVALENT_COMMANDS.get(f"{noun} {word}".strip()):
         return f"quorate {meant}"
     same = (verb for verbs in _SYNONYMS if noun and word in verbs for verb in verbs if verb in known)
-    found = next(same, "") or similar_name(word, known)
+    found = next(same, "") or suggest_name(word, known)
     return " ".join(filter(None, ("quorate", noun, found))) if found else ""

@@ -20,7 +20,7 @@ from quorate.client.links import NodeTransport, Request, TransportError
 from quorate.client.renewal import renew_context
 from quorate.client.responses import Response, decode_response, raise_for_status
 from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field
-from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
@@ -137,7 +137,7 @@ class Connection:
         The id contains a timestamp from a node's clock, because the clock of this machine may be wrong.
         """
         node = await self.open()
-        return create_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(RANDOM_BYTES))
+        return create_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(ULID_RANDOM_BYTES))
 
     async def send(
         self,

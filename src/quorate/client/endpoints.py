@@ -20,7 +20,7 @@ from quorate.adapters.contexts import CONTEXT_ENV_VAR, ClientContext, contexts_d
 from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
-from quorate.model.problems import Problem, Refused, error, quoted, similar_name
+from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name
 
 ENDPOINT_ENV_VAR: Final = "QUORATE_ENDPOINT"
 DEFAULT_PORT: Final = 7400
@@ -65,8 +65,8 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     if len(names) == 1 and names[0] in contexts:
         return context_endpoints(contexts[names[0]], contexts_directory() / names[0])
     if chosen:
-        near, known = similar_name(chosen, contexts), ", ".join(contexts) or "none"
-        raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(chosen), known=known)])
+        near, known = suggest_name(chosen, contexts), ", ".join(contexts) or "none"
+        raise NoConnection([error("saved_profile_unknown", similar=near, profile=quote_name(chosen), known=known)])
     if contexts:
         raise NoConnection([error("several_profiles", known=", ".join(contexts))])
     if os.path.exists(_root() / "var/lib/quorate/identity.json"):  # noqa: PTH110 - `Path.exists` can raise
@@ -89,8 +89,8 @@ def find_cluster_endpoints(given: str = "") -> list[Endpoint]:
     if names:
         return context_endpoints(contexts[names[0]], contexts_directory() / names[0])
     if given and not _is_address(given, contexts):
-        near, known = similar_name(given, contexts), ", ".join(contexts) or "none"
-        raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(given), known=known)])
+        near, known = suggest_name(given, contexts), ", ".join(contexts) or "none"
+        raise NoConnection([error("saved_profile_unknown", similar=near, profile=quote_name(given), known=known)])
     found = find_endpoints(given)
     profile, directory = found[0].context, found[0].context_directory
     others = context_endpoints(profile, directory) if profile is not None and directory is not None else []
@@ -120,7 +120,7 @@ def _parse_endpoint(text: str) -> Endpoint:
         return Endpoint("http://local", socket=Path(text.removeprefix("unix:").removeprefix("//")))
     parts = urlsplit(text if "://" in text else f"https://{text}")
     if parts.scheme != "https" or not parts.hostname:
-        raise Refused([error("endpoint_form", where="endpoint", endpoint=quoted(text))])
+        raise Refused([error("endpoint_form", where="endpoint", endpoint=quote_name(text))])
     host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
     url = f"https://{host}:{parts.port or DEFAULT_PORT}"
     contexts = load_contexts()

@@ -20,9 +20,9 @@ from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.first_request import NODE_TLS_SERVER_NAME, post_once
 from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
-from quorate.model.cluster.enrolment import ADD_EVICT_DELAY, EnrolmentRequest, EnrolmentResponse
+from quorate.model.cluster.enrolment import JOIN_AFTER_EVICTION_CODE, EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
-from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
+from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
 from quorate.runtime.tls_socket import TlsSocket
 from quorate.wire.join_token import JoinToken
 
@@ -40,9 +40,9 @@ def enroll(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
     return _send(token, "/v1/join", request, EnrolmentResponse)
 
 
-def enroll_witness(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
+def enroll_witness(token: JoinToken, request: WitnessJoinRequest) -> WitnessJoinResponse:
     """Request to join the token's cluster as its witness host. Raise Refused or CallFailed."""
-    return _send(token, "/v1/witness-join", request, WitnessResponse)
+    return _send(token, "/v1/witness-join", request, WitnessJoinResponse)
 
 
 class _OutsideValidityPeriod(OSError):
@@ -64,7 +64,7 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
     results = tuple(zip(token.endpoints, found, strict=True))
     why = [f"{host}:{port}: {problem}" for (host, port), problem in results if isinstance(problem, OSError)]
     if any(isinstance(one, _UnknownCa) for one in found):
-        command = "quorate token create" + (" --witness" if response_type is WitnessResponse else "")
+        command = "quorate token create" + (" --witness" if response_type is WitnessJoinResponse else "")
         raise NoConnection([error("token_outdated", where="token", problems="; ".join(why), command=command)])
     for (host, port), ca in results:
         if isinstance(ca, OSError):
@@ -147,7 +147,7 @@ def enroll_with_retry(
         try:
             return enroll(token, request)
         except Refused as refused:
-            if {problem.code for problem in refused.problems} != {ADD_EVICT_DELAY}:
+            if {problem.code for problem in refused.problems} != {JOIN_AFTER_EVICTION_CODE}:
                 raise
             if not reported:
                 say(f"waiting: {refused.problems[0].what}")

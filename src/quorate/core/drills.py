@@ -22,12 +22,12 @@ from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S, DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.cluster.drills import ACTIVE, Drill, DrilledGroup, DrillState
+from quorate.model.cluster.drills import ACTIVE_DRILL_STATES, Drill, DrillDowntime, DrillState
 from quorate.model.cluster.nodes import NodeIntent
-from quorate.model.monitoring.availability import NOT_COUNTED
+from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.text.formatting import pluralize, seconds
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.text.formatting import format_duration_ms, pluralize
 
 DRILL_TIMEOUT_S: Final = 240.0
 """A drill has failed if the cluster has not recovered after this many seconds."""
@@ -38,7 +38,9 @@ SECONDS_PER_DAY: Final = 86_400.0
 
 def active_drill(view: ClusterView) -> Drill | None:
     """Return the drill in progress, or None."""
-    return next((known.record for _, known in sorted(view.drills.items()) if known.record.state in ACTIVE), None)
+    return next(
+        (known.record for _, known in sorted(view.drills.items()) if known.record.state in ACTIVE_DRILL_STATES), None
+    )
 
 
 def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
@@ -113,7 +115,7 @@ def _node_failure_violations(view: ClusterView, drill: Drill, name: str, wall_s:
     if drill.kind == "kill" and watchdog is not None and watchdog.record.timeout_s:
         found.append(error("drill_watchdog", where="drill", node=name))
     voters = view.authority.voters | view.authority.pending_voters
-    others = voters - {drill.node, QUORUM_VOTER}
+    others = voters - {drill.node, QUORUM_RESOURCE_VOTER_ID}
     if drill.kind == "isolate" and len(others) < majority_of(len(voters)):
         found.append(error("drill_needs_majority", where="drill", node=name))
     return found
@@ -124,7 +126,7 @@ def interrupted_groups(view: ClusterView, wall_s: float) -> list[str]:
     causes = (
         (known.record.name, interruption_cause(view, group, wall_s)) for group, known in view.stored_groups.items()
     )
-    return sorted(name for name, cause in causes if cause is not None and cause not in NOT_COUNTED)
+    return sorted(name for name, cause in causes if cause is not None and cause not in EXCLUDED_DOWNTIME_CAUSES)
 
 
 class DrillOutcome(LocalValue):
@@ -174,7 +176,7 @@ def _drill_interruptions(drill: Drill, ended: Iterable[EndedInterruption]) -> li
         for one in ended
         if one.interruption.since_s >= drill.began_s - MAX_CLOCK_SKEW_S
         and one.until_s > drill.began_s
-        and one.interruption.cause not in NOT_COUNTED
+        and one.interruption.cause not in EXCLUDED_DOWNTIME_CAUSES
     ]
 
 
@@ -193,7 +195,7 @@ def with_drill_outcome(
         state=outcome.state,
         why=outcome.why,
         ended_s=wall_s,
-        groups=tuple(DrilledGroup(name=name, away_ms=time_ms) for name, time_ms in groups),
+        groups=tuple(DrillDowntime(name=name, downtime_ms=time_ms) for name, time_ms in groups),
     )
 
 
@@ -222,7 +224,7 @@ def next_scheduled_drill_node(view: ClusterView, hour: int, wall_s: float) -> in
 
 def describe_drill_outcome(drill: Drill) -> str:
     """Describe the outcome of a drill in one sentence."""
-    if drill.state in ACTIVE:
+    if drill.state in ACTIVE_DRILL_STATES:
         return "the drill is under way" if drill.state == "running" else "the drill begins soon"
     text = (
         f"the drill {drill.state}"
@@ -230,7 +232,7 @@ def describe_drill_outcome(drill: Drill) -> str:
         else f"the drill {_STATE_TEXT[drill.state]}: {drill.why}"
     )
     if drill.groups:
-        longest = seconds(drill.groups[0].away_ms)
+        longest = format_duration_ms(drill.groups[0].downtime_ms)
         groups = pluralize(len(drill.groups), "group")
         text += f"; {groups} did not work for {'at most ' * (len(drill.groups) > 1)}{longest}"
     return text

@@ -21,7 +21,7 @@ from quorate.files.path_rights import (
     writable_code_problem,
     writable_file_problem,
 )
-from quorate.model.resources.node_check import PATH_SAFE, NodeCheck
+from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
@@ -43,7 +43,7 @@ def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, 
         if paths and (problems := _problems(definition, paths, values)) is not None:
             reason, description = next(filter(None, problems), ""), f"root can safely use {', '.join(paths)}"
             yield NodeCheck(
-                code=PATH_SAFE, words=description, passed=not reason, reason=reason, property=definition.name
+                code=PATH_SAFE_CHECK_CODE, words=description, passed=not reason, reason=reason, property=definition.name
             )
 
 

@@ -10,9 +10,9 @@ from typing import Final
 from quorate.importers.drafts import DraftConfiguration, parse_duration_ms, parse_unsigned
 from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
-from quorate.model.cluster.checks import RANGES, parse_target
+from quorate.model.cluster.checks import CHECK_SETTING_RANGES, parse_target
 from quorate.model.problems import warning
-from quorate.model.resources.health_check import COMMAND_PREFIX
+from quorate.model.resources.health_check import COMMAND_CHECK_PREFIX
 from quorate.schema.checks import CheckSettings
 
 LINK_CHECK_INTERVAL_MS: Final = 500
@@ -93,16 +93,18 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
     if (own_user := source.last("user")) is not None and own_user.take():
         user = own_user.take()
         own_user.accept()
-    interval_ms = _read_number(source.last("interval"), parse_duration_ms, *RANGES["interval_ms"]) or 1000
-    timeout_ms = _read_number(source.last("timeout"), parse_duration_ms, *RANGES["timeout_ms"]) or interval_ms
-    rise = _read_number(source.last("rise"), parse_unsigned, *RANGES["failures"]) or 1
+    interval_ms = _read_number(source.last("interval"), parse_duration_ms, *CHECK_SETTING_RANGES["interval_ms"]) or 1000
+    timeout_ms = (
+        _read_number(source.last("timeout"), parse_duration_ms, *CHECK_SETTING_RANGES["timeout_ms"]) or interval_ms
+    )
+    rise = _read_number(source.last("rise"), parse_unsigned, *CHECK_SETTING_RANGES["failures"]) or 1
     return CheckSettings(
-        targets=(COMMAND_PREFIX + shlex.join(argv if argv[0].startswith("/") else ["/usr/bin/env", *argv]),),
+        targets=(COMMAND_CHECK_PREFIX + shlex.join(argv if argv[0].startswith("/") else ["/usr/bin/env", *argv]),),
         user=user,
         interval_ms=interval_ms,
-        timeout_ms=min(timeout_ms, RANGES["timeout_ms"][1]),
-        failures=_read_number(source.last("fall"), parse_unsigned, *RANGES["failures"]) or 1,
-        recovery_ms=min(rise * interval_ms, RANGES["recovery_ms"][1]),
+        timeout_ms=min(timeout_ms, CHECK_SETTING_RANGES["timeout_ms"][1]),
+        failures=_read_number(source.last("fall"), parse_unsigned, *CHECK_SETTING_RANGES["failures"]) or 1,
+        recovery_ms=min(rise * interval_ms, CHECK_SETTING_RANGES["recovery_ms"][1]),
     )
 
 

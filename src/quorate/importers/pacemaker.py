@@ -31,8 +31,8 @@ from quorate.importers.pacemaker_types import ResourceBuilder, ResourceTypeLooku
 from quorate.importers.report import ImportReport, ImportResult
 from quorate.model.base import replace
 from quorate.model.problems import warning
-from quorate.model.resources.replicated_disks import REPLICATED_DISK
-from quorate.model.resources.resource_type import Characteristic
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
+from quorate.model.resources.resource_type import TypeCharacteristic
 from quorate.schema.configuration import Configuration
 
 DEFAULT_DIFFERENCE_NOTES: Final = (
@@ -178,7 +178,7 @@ class _ResourceReader:
         made = convert_primitive(self._report, self._find_type, primitive, self._name(primitive))
         if made is None:
             return None
-        only_once = made.manifest is not None and made.manifest.has(Characteristic.SINGLE_CLUSTER_INSTANCE)
+        only_once = made.manifest is not None and made.manifest.has(TypeCharacteristic.SINGLE_CLUSTER_INSTANCE)
         if only_once and any(other.type == made.draft.type for other in self.drafts.resources.values()):
             self._report.mark_skipped(
                 primitive.element, warning("import_twice", name=primitive.id, type=made.draft.type)
@@ -197,7 +197,7 @@ class _ResourceReader:
         if made is None:
             return False
         self.drafts.resources[made.name] = made.draft
-        if made.draft.type == REPLICATED_DISK:
+        if made.draft.type == REPLICATED_DISK_TYPE:
             self.disks[made.name] = primitive.parameters()["drbd_resource"].value
         name, group = self._new_group(clone)
         self._add_member(name, group, primitive, made)

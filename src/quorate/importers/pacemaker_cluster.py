@@ -11,7 +11,7 @@ from quorate.importers.pacemaker_fencing import is_fencing_enabled
 from quorate.importers.pacemaker_resources import read_utilization
 from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
-from quorate.model.resources.replicated_disks import REPLICATED_DISK, is_replicated_device
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, is_replicated_device
 from quorate.schema.configuration import FenceDeviceEntry, Settings
 
 INTERNAL_OPTIONS: Final = {
@@ -90,7 +90,9 @@ def read_nodes(report: ImportReport, section: CibElement, options: NvPairs) -> d
 
 
 def _needs_fencing(resource: DraftResource) -> bool:
-    is_replicated = resource.type == REPLICATED_DISK or is_replicated_device(str(resource.properties.get("device")))
+    is_replicated = resource.type == REPLICATED_DISK_TYPE or is_replicated_device(
+        str(resource.properties.get("device"))
+    )
     return not (is_replicated or resource.type.startswith(TYPES_WITHOUT_FENCING))
 
 

@@ -10,7 +10,7 @@ from quorate.importers.cib_values import SCORE_INFINITY, TRUE_VALUES, parse_bool
 from quorate.importers.drafts import DraftConfiguration, NameAllocator, transitive_closure
 from quorate.importers.pacemaker_resources import PRIMARY_ROLES
 from quorate.model.base import LocalValue
-from quorate.model.problems import quoted, warning
+from quorate.model.problems import quote_name, warning
 
 
 class ConvertedResource(LocalValue):
@@ -50,7 +50,7 @@ def check_imported(
     drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement, ids: list[str]
 ) -> bool:
     """Return True if all resources that a constraint names were imported. Otherwise report it as skipped."""
-    missing = ", ".join(quoted(own) for own in ids if own not in members)
+    missing = ", ".join(quote_name(own) for own in ids if own not in members)
     if missing:
         drafts.report.mark_skipped(
             constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing)

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 
 from quorate.importers.drafts import DraftConfiguration
 from quorate.model.problems import warning
-from quorate.model.resources.replicated_disks import device_of
+from quorate.model.resources.replicated_disks import drbd_device_path
 
 
 def complete_drbd_resources(drafts: DraftConfiguration, disks: Mapping[str, str], nodes: list[str]) -> None:
@@ -27,7 +27,9 @@ def complete_drbd_resources(drafts: DraftConfiguration, disks: Mapping[str, str]
         drafts.resources[name].properties["minor"] = minor
         links = {f"/dev/drbd/by-res/{own_name}", f"/dev/drbd/by-res/{own_name}/0"}
         for properties in users:
-            properties.update({key: device_of(minor) for key, value in properties.items() if str(value) in links})
+            properties.update(
+                {key: drbd_device_path(minor) for key, value in properties.items() if str(value) in links}
+            )
         has_more = any(str(value).startswith("/dev/drbd/") for properties in users for value in properties.values())
         if has_more or len(numbers) > 1 or len(disks.keys() & group.members) > 1:
             drafts.report.mark_changed(group.source, warning("import_several_disks", name=name, group=group_name))

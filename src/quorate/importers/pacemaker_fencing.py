@@ -18,13 +18,13 @@ from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
 from quorate.model.cluster.fencing import (
-    LEAVE_POWER_ON,
-    NEED_PACEMAKER,
-    RANGES,
-    RESERVED,
+    FENCE_SETTING_RANGES,
+    NON_POWER_AGENTS,
+    PACEMAKER_ONLY_AGENTS,
+    RESERVED_AGENT_PARAMETERS,
     FenceAction,
-    confirms_too_early,
-    is_agent,
+    is_fence_agent_name,
+    is_unsafe_cycle_method,
 )
 from quorate.model.problems import warning
 from quorate.model.security.secret_rule import is_secret_name
@@ -38,7 +38,7 @@ PLACEMENT_META_ATTRIBUTES: Final = {
 """Meta attributes that control where Pacemaker monitors a device. In Quorate, any node can call any device."""
 EQUIVALENT_META_VALUES: Final = {"target-role": ("started",), "is-managed": TRUE_VALUES, "maintenance": FALSE_VALUES}
 FENCE_ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
-MAX_FENCING_LEVEL: Final = RANGES["level"][1]
+MAX_FENCING_LEVEL: Final = FENCE_SETTING_RANGES["level"][1]
 
 
 class CibFenceDevice(MutableState):
@@ -80,11 +80,11 @@ def _convert_device(
     if element.parent is not None and element.parent.tag == "clone":
         element = element.parent  # without the device, its clone is empty
     stopped = "target-role" in meta and meta["target-role"].value.lower() == "stopped"
-    if not is_agent(primitive.agent):
+    if not is_fence_agent_name(primitive.agent):
         report.mark_skipped(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
-    elif primitive.agent in NEED_PACEMAKER or "provides" in meta:
+    elif primitive.agent in PACEMAKER_ONLY_AGENTS or "provides" in meta:
         report.mark_skipped(element, warning("import_fence_needs_pacemaker", name=primitive.id, agent=primitive.agent))
-    elif primitive.agent in {*LEAVE_POWER_ON, "fence_dummy"}:
+    elif primitive.agent in {*NON_POWER_AGENTS, "fence_dummy"}:
         report.mark_skipped(element, warning("import_fence_no_power", name=primitive.id, agent=primitive.agent))
     elif stopped or not is_fencing_enabled(options):
         report.mark_skipped(element, warning("import_fence_off", name=primitive.id))
@@ -154,14 +154,14 @@ def _with_parameters(
         (given.get("delay"), "delay_ms", 1),
     )
     for time, setting, unit_ms in times:
-        minimum, maximum = RANGES[setting]
+        minimum, maximum = FENCE_SETTING_RANGES[setting]
         if time and (time_ms := parse_duration_ms(time.value)) is not None and minimum <= time_ms // unit_ms <= maximum:
             value = time_ms // unit_ms
             entry = replace(entry, delay_ms=value) if setting == "delay_ms" else replace(entry, timeout_s=value)
             report.mark_imported(time.part, f"{setting} of fence device {primitive.id}")
-    of_pacemaker = {*RESERVED, "delay", "priority", "stonith-timeout"}
+    of_pacemaker = {*RESERVED_AGENT_PARAMETERS, "delay", "priority", "stonith-timeout"}
     for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]
-    for pair in [one for one in for_agent if confirms_too_early(one.name, one.value)]:
+    for pair in [one for one in for_agent if is_unsafe_cycle_method(one.name, one.value)]:
         report.mark_skipped(pair.part, warning("fence_method_unsafe"))
         for_agent.remove(pair)
     secrets = [pair for pair in for_agent if is_secret_name(pair.name)]

@@ -19,7 +19,7 @@ from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.pacemaker_types import ResourceBuilder
 from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.problems import warning
-from quorate.model.resources.replicated_disks import REPLICATED_DISK
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import NEVER_MS
 
 EQUIVALENT_META_VALUES: Final = {
@@ -162,7 +162,7 @@ def _is_called(builder: ResourceBuilder, action: str) -> bool:
 def _add_monitor(builder: ResourceBuilder, operation: CibElement) -> bool:
     """Import the monitor interval. If that is impossible, report the operation and return False."""
     report = builder.report
-    if builder.draft.type == REPLICATED_DISK:  # the type checks both replicas every second
+    if builder.draft.type == REPLICATED_DISK_TYPE:  # the type checks both replicas every second
         report.mark_unused(operation, f"which resource {builder.name} does not use")
         return False
     level = read_nvpairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")

@@ -16,11 +16,11 @@ from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.base import LocalValue
 from quorate.model.common_properties.resources import RESOURCE_PROPERTIES
-from quorate.model.problems import quoted, warning
-from quorate.model.resources.agents import agent_refusal
-from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, check_value
-from quorate.model.resources.replicated_disks import REPLICATED_DISK
-from quorate.model.resources.replication import AGENT_TYPES
+from quorate.model.problems import quote_name, warning
+from quorate.model.resources.agents import unsupported_agent_reason
+from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, check_property_value
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
+from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.security.secret_rule import is_secret_name, secrets_in_text
 
@@ -113,7 +113,7 @@ class ResourceBuilder:
     @property
     def has_agent(self) -> bool:
         """True if an OCF agent runs the resource."""
-        return self.draft.type.startswith(("ocf:", AGENT_TYPES))
+        return self.draft.type.startswith(("ocf:", REPLICATED_OCF_TYPE_PREFIX))
 
     def set_property(self, part: SourceItem, name: str, value: PropertyValue) -> bool:
         """Set a property of the resource type and return True. If invalid, report `part` and return False."""
@@ -168,7 +168,7 @@ class ResourceBuilder:
                     )
 
     def _validate(self, part: SourceItem, definition: PropertyDefinition, value: PropertyValue) -> bool:
-        problems = check_value(definition, value, "")
+        problems = check_property_value(definition, value, "")
         for problem in problems:
             self.report.mark_skipped(
                 part, warning("import_value", setting=part.title, name=self.name, why=problem.what)
@@ -186,7 +186,7 @@ def convert_primitive(
             builder = _apply_conversion(report, find, name, conversion, given)
             if conversion is VIRTUAL_DOMAIN_CONVERSION:
                 _complete_machine(builder, primitive, given)
-        case "ocf", _ if refusal := agent_refusal(agent):
+        case "ocf", _ if refusal := unsupported_agent_reason(agent):
             report.mark_skipped(
                 element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}")
             )
@@ -233,10 +233,12 @@ def convert_promotable(
                 if name_of_files in given:
                     given[name_of_files].part.accept()
             report.mark_changed(
-                element, warning("import_drbd", name=name, resource=quoted(given["drbd_resource"].value))
+                element, warning("import_drbd", name=name, resource=quote_name(given["drbd_resource"].value))
             )
-            return _apply_conversion(report, find, name, AgentConversion(REPLICATED_DISK, {}), given)
-        case "ocf", provider, agent if isinstance(find(type_name := f"{AGENT_TYPES}{provider}:{agent}"), Manifest):
+            return _apply_conversion(report, find, name, AgentConversion(REPLICATED_DISK_TYPE, {}), given)
+        case "ocf", provider, agent if isinstance(
+            find(type_name := f"{REPLICATED_OCF_TYPE_PREFIX}{provider}:{agent}"), Manifest
+        ):
             builder = _with_agent(_new_builder(report, find, name, type_name, element), given)
             report.mark_changed(element, warning("import_replicated_agent", name=name))
         case _:

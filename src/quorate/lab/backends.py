@@ -22,7 +22,7 @@ from typing import Final, Protocol
 from quorate.adapters.process.proc import process_state
 from quorate.lab import commands
 from quorate.lab.plan import Machine
-from quorate.model.quorum.configuration import MEMBER_NAME
+from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
 from quorate.runtime.own_programs import python_module
 
 PROCESS_MODULES: Final = {
@@ -191,7 +191,7 @@ def base_environment() -> dict[str, str]:
 def process_role(arguments: Sequence[str]) -> str | None:
     """Identify a Quorate process, such as `sentinel` or `etcd`, by its argv. Return None for other programs."""
     if arguments and Path(arguments[0]).name == "etcd":
-        return "quorum" if f"--name={MEMBER_NAME}" in arguments else "etcd"
+        return "quorum" if f"--name={QUORUM_MEMBER_NAME}" in arguments else "etcd"
     return next(
         (role for role, module in PROCESS_MODULES.items() if tuple(arguments[2:4]) == python_module(module)[2:]), None
     )

@@ -63,10 +63,10 @@ class LabError(Exception):
     @property
     def problem(self) -> Problem:
         """Return the error as a `Problem` for the user."""
-        from quorate.model.messages.catalogue import in_words
+        from quorate.model.messages.catalogue import render_message
         from quorate.model.problems import Problem, Severity
 
-        what, remedy = in_words(self._code, self._values)
+        what, remedy = render_message(self._code, self._values)
         return Problem(code=self._code, severity=Severity.ERROR, what=what, where="", remedy=remedy)
 
 

@@ -66,7 +66,7 @@ else:
 
 
 @cache
-def types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
+def field_types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
     """Return the type and the default of every field that has a default."""
     return {
         field.name: (
@@ -78,36 +78,38 @@ def types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
     }
 
 
-def with_all_fields(value: object) -> Any:  # noqa: ANN401 - JSON is what it is
+def to_builtins_with_defaults(value: object) -> Any:  # noqa: ANN401 - JSON is what it is
     """Convert a value to built-in types, including the fields that have their default value."""
     if isinstance(value, dict):
-        return {key: with_all_fields(entry) for key, entry in value.items()}
+        return {key: to_builtins_with_defaults(entry) for key, entry in value.items()}
     if isinstance(value, list | tuple):
-        return [with_all_fields(entry) for entry in value]
-    return msgspec.to_builtins(_complete(value) if isinstance(value, Value) else value)
+        return [to_builtins_with_defaults(entry) for entry in value]
+    return msgspec.to_builtins(_without_defaults(value) if isinstance(value, Value) else value)
 
 
 def encode_all_fields(value: Value) -> bytes:
     """Serialize a value as JSON, including the fields that have their default value."""
-    return msgspec.json.encode(_complete(value))
+    return msgspec.json.encode(_without_defaults(value))
 
 
-def _complete(value: Value) -> msgspec.Struct:
+def _without_defaults(value: Value) -> msgspec.Struct:
     # msgspec does this for the status of 1,000 groups in a tenth of the time that a loop in Python takes.
-    return msgspec.convert(value, prepare_type(_complete_type(type(value))), from_attributes=True)
+    return msgspec.convert(value, prepare_type(_type_without_defaults(type(value))), from_attributes=True)
 
 
 @cache
-def _complete_type(kind: type[Value]) -> type[msgspec.Struct]:
+def _type_without_defaults(kind: type[Value]) -> type[msgspec.Struct]:
     """Derive a struct type without defaults, so that msgspec serializes every field."""
-    fields = [(field.name, _complete_hint(field.type)) for field in msgspec.structs.fields(kind)]
+    fields = [(field.name, _hint_without_defaults(field.type)) for field in msgspec.structs.fields(kind)]
     return msgspec.defstruct(kind.__name__, fields, kw_only=True)
 
 
-def _complete_hint(hint: Any) -> Any:  # noqa: ANN401 - a type hint
+def _hint_without_defaults(hint: Any) -> Any:  # noqa: ANN401 - a type hint
     if isinstance(hint, type) and not isinstance(hint, GenericAlias) and issubclass(hint, Value):
-        return _complete_type(hint)
-    inner = tuple(entry if entry in {..., None, type(None)} else _complete_hint(entry) for entry in get_args(hint))
+        return _type_without_defaults(hint)
+    inner = tuple(
+        entry if entry in {..., None, type(None)} else _hint_without_defaults(entry) for entry in get_args(hint)
+    )
     if all(entry in {Any, ..., None, type(None)} for entry in inner):
         return Any
     origin = get_origin(hint)

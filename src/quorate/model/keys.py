@@ -7,21 +7,21 @@ from typing import Literal
 SCHEMA = "schema"
 COORDINATOR = "coordinator"
 MEMBER = "member/"
-JOIN = "join/"
+JOIN_REQUEST = "join/"
 SPEC = "spec/"
-LAST_SPECIFIED = "last-specified"
+SPEC_WRITE_GUARD = "last-specified"
 """An empty record that every configuration change rewrites, for compare-and-swap on its revision."""
 SPEC_NODE = "spec/node/"
 SPEC_GROUP = "spec/group/"
 SPEC_RESOURCE = "spec/resource/"
 SPEC_NETWORK = "spec/network/"
-SPEC_SET = "spec/set/"
-SPEC_FENCE = "spec/fence/"
+SPEC_GROUP_SET = "spec/set/"
+SPEC_FENCE_DEVICE = "spec/fence/"
 SPEC_CHECK = "spec/check/"
 """Checks, by name in lower case."""
-SPEC_ALERT = "spec/alert/"
+SPEC_ALERT_RECEIVER = "spec/alert/"
 """Receivers of alerts, by name in lower case."""
-SPEC_TYPE = "spec/type/"
+SPEC_RESOURCE_TYPE = "spec/type/"
 """Registered resource types, by name."""
 SPEC_CLUSTER = "spec/cluster"
 SPEC_QUORUM = "spec/quorum"
@@ -30,7 +30,7 @@ INTENT_CLUSTER = "intent/cluster"
 INTENT_NODE = "intent/node/"
 INTENT_GROUP = "intent/group/"
 ASSIGNMENT = "assignment/"
-LAST_ASSIGNED = "last-assigned"
+ASSIGNMENT_WRITE_GUARD = "last-assigned"
 """An empty record that every write of group assignments rewrites, for compare-and-swap on its revision."""
 STATUS = "fact/"
 StatusKind = Literal[
@@ -39,28 +39,28 @@ StatusKind = Literal[
 """The kinds of status that a node reports: network interfaces (`adapters`), key rotation progress, lease expiries
 and stalls (`lapses`), reachable nodes per network (`paths`), quorum storage, software, its etcd member (`store`),
 unusable resource types, systemd units of resources, servers that run outside the cluster, and its watchdog."""
-PATHS = "/paths"
+HEARTBEAT_PATHS_SUFFIX = "/paths"
 """Suffix of the status key under which a node reports whose heartbeats it receives."""
-NAME = "name/"
+NAME_INDEX = "name/"
 TOKEN = "token/"  # noqa: S105 - a place, not a secret
 USER = "user/"
 """User certificates, by public key hash. They are not specs, so that no restore brings back a revoked one."""
 WITNESS = "witness/"
 """Records of witness hosts, by the hash of their public keys."""
 AUDIT = "audit/"
-PAST = "past/"
+CHANGE_VALUES = "past/"
 """The values that a change replaced, by the id of its audit record. `past/` and `audit/` are pruned together."""
-HISTORY_FLOOR = "history-floor"
+HISTORY_PRUNE_POINT = "history-floor"
 """The record that says up to which revision the history was deleted."""
-EVICTED = "evicted/"
+EVICTED_NODE = "evicted/"
 """Records of evicted nodes, by node number. Node numbers are never used again."""
-FORCED = "forced"
+FORCED_QUORUM = "forced"
 """The record of the last start with forced quorum."""
 
-KEY_CHANGE = "key-change"
+KEY_ROTATION = "key-change"
 """The progress of the latest rotation of the shared keys."""
 
-BACKUP = "backup"
+BACKUP_STATUS = "backup"
 """The state of the scheduled backups."""
 
 PASSWORD = "password/"  # noqa: S105 - a place, not a secret
@@ -85,7 +85,7 @@ REPLICATION = "replication/"
 GROUP_DATA = "group-data/"
 """Keys that a group's programs have stored, by group. Not cached."""
 
-STORED_VALUES = "stored-values/"
+RESOURCE_DATA = "stored-values/"
 """Values that a resource's type has stored, by resource. Not cached."""
 
 DISK_CLAIMS = "disk-claims"
@@ -94,7 +94,7 @@ DISK_CLAIMS = "disk-claims"
 FENCING = "fencing/"
 """Fencing results, by the number of the target node."""
 
-FORMED = "formed"
+CLUSTER_FORMATION = "formed"
 """The record of the last time that the cluster was formed."""
 
 INCIDENT = "incident/"
@@ -106,7 +106,7 @@ PLANNED_MOVES = "planned-moves/"
 ALERT = "alert/"
 """Alerts, by their ids. Only the newest ones are kept."""
 
-ALIVE = "alive"
+MONITOR_HEARTBEAT = "alive"
 """An empty record that the coordinator writes before each heartbeat to an external monitor. Not cached."""
 
 DRILL = "drill/"
@@ -118,90 +118,90 @@ NODE_FAILURES = "node-failures/"
 
 AVAILABILITY = "availability/"
 """The interruptions of each group. Only the coordinator caches them."""
-LAST_COORDINATOR = "last-coordinator"
+COORDINATOR_ACTIVITY = "last-coordinator"
 """When a coordinator was last active."""
 
 
-CACHED = (
+CACHED_PREFIXES = (
     SCHEMA,
     COORDINATOR,
     MEMBER,
-    JOIN,
+    JOIN_REQUEST,
     SPEC,
-    LAST_SPECIFIED,
+    SPEC_WRITE_GUARD,
     "intent/",
     ASSIGNMENT,
-    LAST_ASSIGNED,
+    ASSIGNMENT_WRITE_GUARD,
     STATUS,
-    NAME,
+    NAME_INDEX,
     USER,
     WITNESS,
-    EVICTED,
+    EVICTED_NODE,
     NODE_FAILURES,
     ALERT,
     INCIDENT,
     PLANNED_MOVES,
     DRILL,
     FENCING,
-    FORCED,
-    FORMED,
-    KEY_CHANGE,
+    FORCED_QUORUM,
+    CLUSTER_FORMATION,
+    KEY_ROTATION,
     CLUSTER_CERTIFICATE,
     PASSWORD,
     SESSION,
     SIGN_IN_LINK,
-    BACKUP,
+    BACKUP_STATUS,
     CHECKPOINT,
     REPLICATION,
 )
 """Prefixes of the keys that every node caches. Tokens and the change history are read from the store on demand."""
 
 
-def member(node: int) -> str:
+def member_key(node: int) -> str:
     """Return the key of the member record of a node."""
     return f"{MEMBER}{node}"
 
 
-def join(node: int) -> str:
+def join_request_key(node: int) -> str:
     """Return the key of a node's request to be admitted."""
-    return f"{JOIN}{node}"
+    return f"{JOIN_REQUEST}{node}"
 
 
-def status(node: int, kind: StatusKind) -> str:
+def node_status_key(node: int, kind: StatusKind) -> str:
     """Return the key of a node's status record of this kind."""
     return f"{STATUS}{node}/{kind}"
 
 
-def status_group(node: int, group: str) -> str:
+def group_status_key(node: int, group: str) -> str:
     """Return the key of a node's status record for a group that it owns."""
     return f"{STATUS}{node}/group/{group}"
 
 
-def status_replica(node: int, resource: str) -> str:
+def replica_status_key(node: int, resource: str) -> str:
     """Return the key of a node's status record for its replica of a resource."""
     return f"{STATUS}{node}/replica/{resource}"
 
 
-def status_check(node: int, check: str) -> str:
+def check_status_key(node: int, check: str) -> str:
     """Return the key of a node's result for a check."""
     return f"{STATUS}{node}/check/{check.casefold()}"
 
 
-def name(kind: str, text: str) -> str:
+def name_index_key(kind: str, text: str) -> str:
     """Return the store key that reserves an object's name within its kind, case-insensitively (I-13)."""
-    return f"{NAME}{kind}/{text.casefold()}"
+    return f"{NAME_INDEX}{kind}/{text.casefold()}"
 
 
-def fencing(node: int) -> str:
+def fencing_history_key(node: int) -> str:
     """Return the key of the fencing history of a node."""
     return f"{FENCING}{node}"
 
 
-def checkpoint(resource: str, checkpoint_id: str) -> str:
+def checkpoint_key(resource: str, checkpoint_id: str) -> str:
     """Return the key of the state of one checkpoint of a resource."""
     return f"{CHECKPOINT}{resource}/{checkpoint_id}"
 
 
-def checkpoint_chunk(resource: str, checkpoint_id: str, slot: str, number: int) -> str:
+def checkpoint_chunk_key(resource: str, checkpoint_id: str, slot: str, number: int) -> str:
     """Return the key of one chunk of the content of a checkpoint."""
     return f"{CHECKPOINT_DATA}{resource}/{checkpoint_id}/{slot}/{number:03}"

@@ -18,13 +18,13 @@ from quorate.model.text.formatting import pluralize
 
 T = TypeVar("T")
 
-MAX_PROBLEMS: Final = 10
+MAX_REPORTED_PROBLEMS: Final = 10
 """Maximum number of problems of one kind in a response."""
-MAX_NAME_LENGTH: Final = 64
+MAX_DISPLAYED_NAME_LENGTH: Final = 64
 """Maximum number of characters of a name that are shown or compared."""
-MAX_COMPARED_NAMES: Final = 200
+MAX_SUGGESTION_CANDIDATES: Final = 200
 """Maximum number of candidates for a suggestion that get the cheap comparison (`quick_ratio`)."""
-MAX_ALIGNED_NAMES: Final = 8
+MAX_FULL_NAME_COMPARISONS: Final = 8
 """Maximum number of candidates for a suggestion that get the full comparison, which can take milliseconds each."""
 
 
@@ -66,24 +66,24 @@ def warning(code: str, *, where: str = "", similar: str = "", **values: object) 
 def _problem(
     severity: Severity, code: str, where: str, override: str | None, similar: str, values: dict[str, object]
 ) -> Problem:
-    from quorate.model.messages.catalogue import in_words  # most commands have no problem, and should start fast
+    from quorate.model.messages.catalogue import render_message  # most commands have no problem, and should start fast
 
-    what, remedy = in_words(code, values)
+    what, remedy = render_message(code, values)
     if similar:
         remedy = f"did you mean {similar}?"
     return Problem(code=code, severity=severity, what=what, where=where, remedy=remedy, override=override)
 
 
 _NAMES: Final = reprlib.Repr()
-_NAMES.maxstring = MAX_NAME_LENGTH
+_NAMES.maxstring = MAX_DISPLAYED_NAME_LENGTH
 
 
-def quoted(name: str) -> str:
+def quote_name(name: str) -> str:
     """Return a name in quotes. A long name is shortened in the middle."""
     return _NAMES.repr(name)
 
 
-def similar_name(name: str, known: Iterable[str]) -> str:
+def suggest_name(name: str, known: Iterable[str]) -> str:
     """Return the closest known name for a "did you mean" suggestion, or "".
 
     Of many known names, only those with a similar start, end and length are compared. A shared prefix, as in
@@ -91,11 +91,11 @@ def similar_name(name: str, known: Iterable[str]) -> str:
     """
     import difflib  # only needed for an unknown name
 
-    if len(name) > MAX_NAME_LENGTH:
+    if len(name) > MAX_DISPLAYED_NAME_LENGTH:
         return ""
     known, beginning = tuple(known), name[: name.rfind(":") + 1]
     if beginning and (family := [one.removeprefix(beginning) for one in known if one.startswith(beginning)]):
-        similar = similar_name(name.removeprefix(beginning), family)
+        similar = suggest_name(name.removeprefix(beginning), family)
         return beginning + similar if similar else ""
     wrong, folded = name.casefold(), {entry.casefold(): entry for entry in known}
 
@@ -108,13 +108,13 @@ def similar_name(name: str, known: Iterable[str]) -> str:
         matcher.set_seq1(entry)
         return matcher.quick_ratio(), entry
 
-    candidates = heapq.nlargest(MAX_COMPARED_NAMES, folded, likeness)
-    near = difflib.get_close_matches(wrong, heapq.nlargest(MAX_ALIGNED_NAMES, candidates, shared_letters), n=1)
+    candidates = heapq.nlargest(MAX_SUGGESTION_CANDIDATES, folded, likeness)
+    near = difflib.get_close_matches(wrong, heapq.nlargest(MAX_FULL_NAME_COMPARISONS, candidates, shared_letters), n=1)
     return folded[near[0]] if near else ""
 
 
-def limited_problems(
-    found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_PROBLEMS
+def to_capped_problems(
+    found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_REPORTED_PROBLEMS
 ) -> list[Problem]:
     """Convert at most `max_problems` entries of `found` to problems, and add one that says how many were omitted."""
     problems = [problem(each) for each in found[:max_problems]]

@@ -7,7 +7,7 @@ from typing import Protocol
 from quorate.model.base import LocalValue
 
 
-class Position(LocalValue, order=True):
+class StorePosition(LocalValue, order=True):
     """A point in the store's history, ordered by (generation, revision) (design §4 rule 9).
 
     `generation` increases when the store is restored or re-formed. `revision` is etcd's own counter.
@@ -26,27 +26,27 @@ class KeyValue(LocalValue):
     mod_revision: int
 
 
-class Absent(LocalValue):
+class KeyAbsent(LocalValue):
     """A transaction guard (an etcd compare) that holds if the key does not exist."""
 
     key: str
 
 
-class Unchanged(LocalValue):
+class KeyUnchanged(LocalValue):
     """A transaction guard (an etcd compare) that holds if the key was last modified at `mod_revision`."""
 
     key: str
     mod_revision: int
 
 
-class Equals(LocalValue):
+class ValueEquals(LocalValue):
     """A transaction guard (an etcd compare) that holds if the key exists and has exactly this value."""
 
     key: str
     value: bytes
 
 
-Guard = Absent | Unchanged | Equals
+Guard = KeyAbsent | KeyUnchanged | ValueEquals
 
 
 class HasRevision(Protocol):
@@ -58,9 +58,9 @@ class HasRevision(Protocol):
         ...
 
 
-def guard(key: str, known: HasRevision | None) -> Guard:
+def unchanged_guard(key: str, known: HasRevision | None) -> Guard:
     """Return a compare-and-swap guard that `key` is unchanged since `known` was read, or still absent if None."""
-    return Absent(key) if known is None else Unchanged(key, known.revision)
+    return KeyAbsent(key) if known is None else KeyUnchanged(key, known.revision)
 
 
 class Put(LocalValue):
@@ -82,7 +82,7 @@ Write = Put | Delete
 class StoreSnapshot(LocalValue):
     """The result of a read: all requested keys that exist, as of one `position`."""
 
-    position: Position
+    position: StorePosition
     items: tuple[KeyValue, ...]
 
     def get(self, key: str) -> KeyValue | None:
@@ -97,7 +97,7 @@ class CommitResult(LocalValue):
     exist, as of `position`.
     """
 
-    position: Position
+    position: StorePosition
     succeeded: bool
     current: tuple[KeyValue, ...] = ()
 
@@ -114,5 +114,5 @@ class WatchEvent(LocalValue):
 class WatchBatch(LocalValue):
     """A batch of watch events in revision order, complete up to `position`. An empty one only reports progress."""
 
-    position: Position
+    position: StorePosition
     changes: tuple[WatchEvent, ...]

@@ -18,15 +18,15 @@ from quorate.core.authority.step_context import (
 )
 from quorate.core.authority.timings import Timings
 from quorate.model.records import (
-    Absent,
     CommitResult,
     Delete,
-    Equals,
     Guard,
+    KeyAbsent,
+    KeyUnchanged,
     KeyValue,
     Put,
     StoreSnapshot,
-    Unchanged,
+    ValueEquals,
     WatchBatch,
     WatchEvent,
     Write,
@@ -100,12 +100,12 @@ class PrefixedStore:
 
     def _guard(self, guard: Guard) -> Guard:
         match guard:
-            case Absent(key=key):
-                return Absent(self._prefix + key)
-            case Unchanged(key=key, mod_revision=revision):
-                return Unchanged(self._prefix + key, revision)
-            case Equals(key=key, value=value):
-                return Equals(self._prefix + key, value)
+            case KeyAbsent(key=key):
+                return KeyAbsent(self._prefix + key)
+            case KeyUnchanged(key=key, mod_revision=revision):
+                return KeyUnchanged(self._prefix + key, revision)
+            case ValueEquals(key=key, value=value):
+                return ValueEquals(self._prefix + key, value)
 
     def _write(self, write: Write) -> Write:
         match write:
@@ -161,7 +161,7 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
     because etcd can then apply at most one attempt.
     """
     written = {write.key for write in request.writes}
-    is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, Equals))
+    is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, ValueEquals))
     attempts, done = list[asyncio.Task[CommitResult]](), set[asyncio.Task[CommitResult]]()
     ends_at_s = boot_time_s() + timeout_s
     try:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue
-from quorate.model.text.formatting import pluralize, seconds
+from quorate.model.text.formatting import format_duration_ms, pluralize
 from quorate.schema.previews import Preview, StepView
 
 Kind = Literal["groups", "nodes", "resources"]
@@ -320,8 +320,8 @@ def consequences(preview: Preview, groups: int = 0) -> Consequences:
     rows = [*offline, *waiting, *(_consequence(group, found) for group, found in steps.items() if group not in worst)]
     facts = list[tuple[str, str]]()
     if times := [step.away_ms for found in steps.values() for step in found if step.away_ms]:
-        longest, each = seconds(max(times)), " each" if len(times) > 1 else ""
-        shortest = "" if seconds(min(times)) == longest else f"{seconds(min(times))} to "
+        longest, each = format_duration_ms(max(times)), " each" if len(times) > 1 else ""
+        shortest = "" if format_duration_ms(min(times)) == longest else f"{format_duration_ms(min(times))} to "
         facts.append(("Interruption", f"about {shortest}{longest}{each}, as last time"))
     if preview.further_losses is not None:
         facts.append(("Voters", f"{max(preview.further_losses, 0)} more may fail"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.text.formatting import pluralize, readable
+from quorate.model.text.formatting import humanize_identifier, pluralize
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import HOUR_S
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
@@ -42,7 +42,7 @@ def duration_text(total_s: float) -> str:
 
 
 def _interruptions(one: InterruptionsView) -> str:
-    return f"{readable(one.cause)}: {downtime_text(one)}"
+    return f"{humanize_identifier(one.cause)}: {downtime_text(one)}"
 
 
 def downtime_text(one: InterruptionsView) -> str:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.model.resources.workload import GroupState, ShownResourceState
-from quorate.model.text.formatting import readable
+from quorate.model.resources.workload import DisplayResourceState, GroupState
+from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.objects import DesiredState, NodeView
 
 Badge = tuple[str, str]
@@ -16,7 +16,7 @@ def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = Fal
     `at_risk` means that one node failure would take the group offline. `is_old` means that the state may be stale.
     """
     if is_old and state != "suspended":  # a node knows this state without the store
-        return "old", f"was {readable(state)}"
+        return "old", f"was {humanize_identifier(state)}"
     match state:
         case "online":
             return ("risk", "online, at risk") if at_risk else ("on", "online")
@@ -36,7 +36,7 @@ def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = Fal
             return "fail", "failed"
 
 
-def resource_badge(state: ShownResourceState, desired: DesiredState) -> Badge:
+def resource_badge(state: DisplayResourceState, desired: DesiredState) -> Badge:
     """Return the badge for a resource's state."""
     match state:
         case "online":

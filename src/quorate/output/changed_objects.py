@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable
 
 from quorate.model.history.changes import ObjectChange
-from quorate.model.text.formatting import readable
+from quorate.model.text.formatting import humanize_identifier
 from quorate.output.page import Section, Table
 
 
@@ -14,7 +14,7 @@ def changed_object_sections(objects: Iterable[ObjectChange]) -> list[Section]:
     """Return one section for each object, with a table of its changed fields."""
     return [
         Section(
-            heading=f"{readable(one.kind)} {one.name}: {one.action}",
+            heading=f"{humanize_identifier(one.kind)} {one.name}: {one.action}",
             table=Table(("field", "before", "after"), rows) if (rows := _rows(one)) else None,
         )
         for one in objects

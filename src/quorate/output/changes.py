@@ -6,7 +6,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.cluster.enrolment import AuditRecord
-from quorate.model.text.formatting import readable
+from quorate.model.text.formatting import humanize_identifier
 from quorate.output.incidents import headline, outcome
 from quorate.output.times import Clock
 from quorate.schema.history import PastChange, PastChanges
@@ -78,7 +78,7 @@ def _action_text(record: AuditRecord) -> str:
     if record.kind == "several":  # such as `group/web`
         name = ", ".join(one.replace("/", " ", 1) for one in name.split(", "))
     elif record.verb in {"create", "delete", "set"} and record.object_name:
-        name = f"{readable(record.kind)} {name}"
+        name = f"{humanize_identifier(record.kind)} {name}"
     return verb.replace("{}", name) if "{}" in verb else f"{verb} {name}"
 
 

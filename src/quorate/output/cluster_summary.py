@@ -9,7 +9,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.text.formatting import capitalized, join_names
+from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.output.incidents import headline
 from quorate.output.times import Clock
 from quorate.schema.incidents import IncidentLine, IncidentList
@@ -185,7 +185,9 @@ def checks_indicator(status: ClusterStatus) -> Indicator | None:
     found = [problem.what.partition(": ")[0] for problem in status.problems if problem.code == "check_fails"]
     if not found:
         return None
-    return Indicator("risk", capitalized(found[0]) if len(found) == 1 else f"{len(found)} checks have failed", "/nodes")
+    return Indicator(
+        "risk", capitalize_sentence(found[0]) if len(found) == 1 else f"{len(found)} checks have failed", "/nodes"
+    )
 
 
 def incident_indicator(incidents: tuple[IncidentLine, ...], clock: Clock) -> Indicator | None:
@@ -194,4 +196,4 @@ def incident_indicator(incidents: tuple[IncidentLine, ...], clock: Clock) -> Ind
         return None
     last = incidents[0]
     what = headline(last)
-    return Indicator("down", f"{capitalized(what)} {clock.ago(last.at)}", f"/incidents/{last.id}")
+    return Indicator("down", f"{capitalize_sentence(what)} {clock.ago(last.at)}", f"/incidents/{last.id}")

@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from quorate.model.resources.workload import ShownResourceState
-from quorate.model.text.formatting import printable_text, readable
+from quorate.model.resources.workload import DisplayResourceState
+from quorate.model.text.formatting import humanize_identifier, printable_text
 from quorate.schema.dependencies import DependencyView, GroupDependencies
 
 _FAILED: Final = 'fillcolor="#fce8e6", color="#b3261e", penwidth=2.4'
 _CHANGING: Final = 'fillcolor="#e8f0fe", color="#1a56b0", style="rounded,filled,dashed"'
-_STYLES: Final[Mapping[ShownResourceState, str]] = {
+_STYLES: Final[Mapping[DisplayResourceState, str]] = {
     "online": 'fillcolor="#e6f4ea", color="#1e7a3c"',
     "offline": 'fillcolor="#f1f3f4", color="#5f6368", style="rounded,filled,dotted"',
     "failed": _FAILED,
@@ -46,7 +46,7 @@ def dependency_graph(found: GroupDependencies, about: str = "") -> str:
     for name, one in shown.items():
         emphasis = ", peripheries=2" if name == about else ""
         statements.append(
-            f"{_quoted(name)} [label={_quoted(name, readable(one.state))}, {_STYLES[one.state]}{emphasis}]"
+            f"{_quoted(name)} [label={_quoted(name, humanize_identifier(one.state))}, {_STYLES[one.state]}{emphasis}]"
         )
     statements += [statement for one in shown.values() for statement in _edges(one, shown)]
     return "digraph dependencies {\n" + "".join(f"  {statement}\n" for statement in statements) + "}\n"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import replace
-from quorate.model.text.formatting import join_names, readable
+from quorate.model.text.formatting import humanize_identifier, join_names
 from quorate.output.instances import instances_section
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section
@@ -52,7 +52,9 @@ def group_page(found: GroupExplanation) -> Page:
 
 def node_page(found: NodeExplanation) -> Page:
     """Return the page that explains the state of a node."""
-    hosts = tuple((h.group, readable(h.state), "; ".join(h.why) or "-", "; ".join(h.next) or "-") for h in found.hosts)
+    hosts = tuple(
+        (h.group, humanize_identifier(h.state), "; ".join(h.why) or "-", "; ".join(h.next) or "-") for h in found.hosts
+    )
     others = tuple((e.group, f"as choice {e.rank}" if e.rank else "no", e.why) for e in found.elsewhere)
     return _page(
         found.headline,

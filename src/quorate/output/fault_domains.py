@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.cluster.fault_domains import KINDS
+from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS
 from quorate.output.page import Page, Section, Table
 from quorate.schema.fault_domains import FaultDomainList
 
@@ -13,7 +13,7 @@ def fault_domains_page(found: FaultDomainList) -> Page:
         return Page((Section(sentences=("there are no fault domains",)),))
     rows = tuple(
         (
-            "  " * KINDS.index(one.kind) + one.name,
+            "  " * FAULT_DOMAIN_KINDS.index(one.kind) + one.name,
             one.kind,
             ", ".join(one.nodes) or "-",
             one.location,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.output.page import Page, Section, Table
 from quorate.schema.fencing import FenceAttemptView, FenceCheck, FenceDeviceList, FenceDeviceView, FenceTest
 
@@ -59,5 +59,5 @@ def fence_test_page(found: FenceTest) -> Page:
         if found.succeeded
         else "it does not report the true state of every plug, so the cluster cannot rely on it"
     )
-    sentence = f"fence device {found.device}, tested from {with_kind(found.answered_by)}: {words}"
+    sentence = f"fence device {found.device}, tested from {with_node_prefix(found.answered_by)}: {words}"
     return Page((Section(sentences=(sentence,), table=Table(("node", "call", "result", "found"), rows)),))

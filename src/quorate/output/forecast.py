@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.text.formatting import pluralize, seconds
+from quorate.model.text.formatting import format_duration_ms, pluralize
 from quorate.output.page import Page, Section, Table
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
 
@@ -48,7 +48,7 @@ def step_sentence(step: StepView) -> str:
     """Describe one predicted step, such as a group's move, in a sentence."""
     why = f": {'; '.join(step.why)}" if step.why else ""
     anyway = " (this happens in any case)" if step.anyway else ""
-    away = f"about {seconds(step.away_ms)}" if step.away_ms else ""
+    away = f"about {format_duration_ms(step.away_ms)}" if step.away_ms else ""
     named, many = ", ".join(step.resources), len(step.resources) > 1
     match step.what:
         case "place":

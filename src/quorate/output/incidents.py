@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.monitoring.incident import PhaseDurations
-from quorate.model.text.formatting import pluralize, readable
+from quorate.model.text.formatting import humanize_identifier, pluralize
 from quorate.output.page import Page, Section, Table, truncation_note
 from quorate.output.times import plain_time
 from quorate.schema.incidents import IncidentLine, IncidentList, IncidentView
@@ -52,7 +52,7 @@ def incident_page(found: IncidentView) -> Page:
     """Return the page of one incident: what happened, the phases, the result for each group, the timeline."""
     began = f"incident {found.id}, began {plain_time(found.at)} UTC"
     rows = tuple(
-        (one.group, one.former, one.owner, readable(one.outcome), *_phase_durations(one.durations))
+        (one.group, one.former, one.owner, humanize_identifier(one.outcome), *_phase_durations(one.durations))
         for one in found.groups
     )
     reasons = tuple(f"group {one.group}: {one.why}" for one in found.groups if one.why)

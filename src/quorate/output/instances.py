@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.text.formatting import join_names, readable
+from quorate.model.text.formatting import humanize_identifier, join_names
 from quorate.output.page import Section, Table
 from quorate.schema.objects import CloneView, GroupView
 
@@ -31,7 +31,7 @@ def instances_section(instances: CloneView | None) -> tuple[Section, ...]:
     for one in instances.nodes:
         alike.setdefault((one.state, one.detail, one.node * (len(instances.nodes) <= MAX_ROWS)), []).append(one.node)
     rows = tuple(
-        (join_names(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", readable(state), detail or "-")
+        (join_names(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", humanize_identifier(state), detail or "-")
         for (state, detail, _), nodes in alike.items()
     )
     return (Section("Instances", table=Table(("node", "state", "detail"), rows)),)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from quorate.model.resources.replication import BackupTimes
-from quorate.model.text.formatting import join_names, readable, time_span
+from quorate.model.text.formatting import format_time_span, humanize_identifier, join_names
 from quorate.output.page import Section, Table
 from quorate.schema.objects import GroupView, ReplicationView, ReplicaView
 
@@ -14,7 +14,7 @@ def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
     """Return the section on the replicas, or nothing if the group has none."""
     if found is None:
         return ()
-    rows = tuple((one.node, readable(one.role), lag_text(one), notes_of(one)) for one in found.replicas)
+    rows = tuple((one.node, humanize_identifier(one.role), lag_text(one), notes_of(one)) for one in found.replicas)
     heads = ("node", "replica", "behind", "note")
     shown = [column for column in range(len(heads)) if any(row[column] for row in rows)]
     table = Table(tuple(heads[at] for at in shown), tuple(tuple(row[at] for at in shown) for row in rows))
@@ -38,13 +38,13 @@ def backups_text(times: BackupTimes | None) -> str:
     if times is None:
         return ""
     now_s = datetime.now(UTC).timestamp()
-    verified = f"verified {time_span(now_s - times.verified_s)} ago" if times.verified_s else "never verified"
-    return f"last {time_span(now_s - times.backup_s)} ago, {verified}" if times.backup_s else "none"
+    verified = f"verified {format_time_span(now_s - times.verified_s)} ago" if times.verified_s else "never verified"
+    return f"last {format_time_span(now_s - times.backup_s)} ago, {verified}" if times.backup_s else "none"
 
 
 def _in_short(replica: ReplicaView) -> str:
     behind = f" ({lag_text(replica)} behind)" if replica.lag is not None and replica.lag.size_bytes else ""
-    return f"{replica.node} {'down' if replica.role == 'node_down' else readable(replica.role)}{behind}"
+    return f"{replica.node} {'down' if replica.role == 'node_down' else humanize_identifier(replica.role)}{behind}"
 
 
 def lag_text(replica: ReplicaView) -> str:

@@ -7,10 +7,10 @@ from collections.abc import Callable, Mapping
 from typing import Final
 from urllib.parse import quote
 
-from quorate.model.base import LocalValue, replace, with_all_fields
-from quorate.model.problems import Problem, error, quoted
+from quorate.model.base import LocalValue, replace, to_builtins_with_defaults
+from quorate.model.problems import Problem, error, quote_name
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, drbd_device_path
 from quorate.schema.changes import ChangeRequest
 from quorate.schema.configuration import Configuration, GroupEntry, ResourceEntry
 from quorate.schema.groups import NewGroup
@@ -240,9 +240,11 @@ def _disk(answers: Answers) -> tuple[NewResource, ...]:
     minor = answers.get("minor", "").strip()
     own = {"device": values["device"], "file_system": values["file_system"] or "ext4"}
     own["minor"] = int(minor) if minor.isascii() and minor.isdigit() else minor
-    below = _resource(answers, REPLICATED, REPLICATED_DISK, (), own)
+    below = _resource(answers, REPLICATED, REPLICATED_DISK_TYPE, (), own)
     below = replace(below, possible_owners=_nodes(answers))
-    return below, _resource(answers, "disk", "file_system", (below,), values | {"device": device_of(own["minor"])})
+    return below, _resource(
+        answers, "disk", "file_system", (below,), values | {"device": drbd_device_path(own["minor"])}
+    )
 
 
 def _server(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
@@ -305,7 +307,7 @@ def validate_answers(template: Template, answers: Answers) -> tuple[Problem, ...
     ]
     words = _parameter_words(answers) if template.key == "agent" else ()
     wrong = [word for word in words if not word.partition("=")[0] or "=" not in word]
-    return (*missing, *(error("agent_parameter_form", where="parameters", word=quoted(word)) for word in wrong[:1]))
+    return (*missing, *(error("agent_parameter_form", where="parameters", word=quote_name(word)) for word in wrong[:1]))
 
 
 _SERVICES: Final = (
@@ -477,10 +479,10 @@ def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[Ch
         NewGroup(name=name, preferred_owners=_preferred(answers), properties=settings)
         for name, settings in group_settings(answers, resources).items()
     ]
-    changes = [ChangeRequest(path="/v1/groups", body=with_all_fields(group)) for group in groups]
+    changes = [ChangeRequest(path="/v1/groups", body=to_builtins_with_defaults(group)) for group in groups]
     if lease_ms := answers.get("lease_ms"):
         changes.append(ChangeRequest(method="PATCH", path="/v1/cluster", body={"properties": {"lease_ms": lease_ms}}))
-    changes += [ChangeRequest(path="/v1/resources", body=with_all_fields(one)) for one in resources]
+    changes += [ChangeRequest(path="/v1/resources", body=to_builtins_with_defaults(one)) for one in resources]
     if resources and answers.get("start", "yes") == "yes":
         changes += [ChangeRequest(path=f"/v1/groups/{quote(group.name, safe='')}/start") for group in groups]
     return tuple(changes)

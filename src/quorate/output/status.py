@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.problems import Severity
-from quorate.model.text.formatting import join_names, pluralize, readable
+from quorate.model.text.formatting import humanize_identifier, join_names, pluralize
 from quorate.output.cluster_summary import LATE_S
 from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreView
 
@@ -60,7 +60,7 @@ def _heartbeat_details(heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]) 
     used = [pace for pace in heartbeat_intervals if pace.pairs] or [heartbeat_intervals[0]]
     return tuple(
         (
-            "heartbeats" if pace.distance == "same_subnet" else f"  {readable(pace.distance)}",
+            "heartbeats" if pace.distance == "same_subnet" else f"  {humanize_identifier(pace.distance)}",
             f"every {pace.heartbeat_ms} ms; a node is suspected after {pace.suspicion_ms} ms without heartbeats"
             + (f" ({', '.join(pace.pairs)})" if pace.distance != "same_subnet" else ""),
         )

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from quorate.model.problems import Problem, Severity
-from quorate.model.text.formatting import pluralize, readable
+from quorate.model.text.formatting import humanize_identifier, pluralize
 from quorate.output.page import Page, Section, Table
 from quorate.schema.validation import ValidatedMachine, ValidationReport, ValidationStatus
 
 
 def validation_page(report: ValidationReport) -> Page:
     """Return a page with the result, the machines, the checks, and all problems with their remedies."""
-    checks = tuple((check.area, readable(check.result), check.found) for check in report.checks)
+    checks = tuple((check.area, humanize_identifier(check.result), check.found) for check in report.checks)
     machines = tuple((machine.name, machine_result(machine)) for machine in report.machines)
     return Page(
         (

@@ -7,10 +7,10 @@ from typing import Any, Final, TypeVar
 
 from quorate.model.base import Value
 from quorate.model.problems import Problem
-from quorate.model.quorum.configuration import LIGHT_KINDS
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.text.amounts import format_amount
-from quorate.model.text.formatting import pluralize, readable, seconds, times
+from quorate.model.text.formatting import format_duration_ms, format_repeat_count, humanize_identifier, pluralize
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.forecast import forecast_page, preview_page
@@ -260,7 +260,7 @@ def _nodes(nodes: tuple[NodeView, ...]) -> Table:
         (
             str(node.number),
             node.name,
-            readable(node.state),
+            humanize_identifier(node.state),
             roles(node),
             ", ".join(node.groups) or "-",
             ", ".join(node.addresses.values()),
@@ -277,16 +277,16 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
     def differing(group: GroupView) -> str:
         """Return the resources whose state the group's state does not imply."""
         told = {"on_hold": "offline", "failed": "online"}.get(group.state, group.state)  # name what has failed
-        return ", ".join(f"{r.name} {readable(r.state)}" for r in group.resources if r.state != told)
+        return ", ".join(f"{r.name} {humanize_identifier(r.state)}" for r in group.resources if r.state != told)
 
     def restarts(group: GroupView) -> str:
-        return "".join(f"; {r.name} restarted {times(r.restarts)}" for r in group.resources if r.restarts)
+        return "".join(f"; {r.name} restarted {format_repeat_count(r.restarts)}" for r in group.resources if r.restarts)
 
     has_addresses = any(group.virtual_ips for group in groups)
     rows = tuple(
         (
             group.name,
-            readable(group.state),
+            humanize_identifier(group.state),
             group.desired_state,
             owner(group),
             *[", ".join(group.virtual_ips) or "-"] * has_addresses,
@@ -300,7 +300,15 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
 def _resources(resources: tuple[ResourceView, ...], *, with_group: bool) -> Table:
     columns = ("resource", "type", "state", "desired", "owner", "depends on", "detail")
     rows = [
-        (r.name, r.type, readable(r.state), r.desired_state, r.owner or "-", r.depends_on or "-", r.detail or "-")
+        (
+            r.name,
+            r.type,
+            humanize_identifier(r.state),
+            r.desired_state,
+            r.owner or "-",
+            r.depends_on or "-",
+            r.detail or "-",
+        )
         for r in resources
     ]
     if not with_group:
@@ -314,8 +322,8 @@ def _node(node: NodeView) -> Page:
         ("node", f"{node.name} (number {node.number})"),
         (
             "state",
-            readable(node.state)
-            + (f" ({readable(node.proof)})" if node.proof else "")
+            humanize_identifier(node.state)
+            + (f" ({humanize_identifier(node.proof)})" if node.proof else "")
             + (", suspected" if node.suspected else ""),
         ),
         *((("state since", node.since),) if node.since else ()),
@@ -344,11 +352,11 @@ def _failures(counts: FailureCounts) -> str:
 def _group(group: GroupView) -> Page:
     details = (
         ("group", group.name),
-        ("state", f"{readable(group.state)} (desired state: {group.desired_state})"),
+        ("state", f"{humanize_identifier(group.state)} (desired state: {group.desired_state})"),
         ("owner", group.owner or "none") if group.copies is None else ("works on", group.copies.place),
         *((("preferred owners", ", ".join(group.preferred_owners)),) if group.preferred_owners else ()),
         *((("depends on", group.depends_on),) if group.depends_on else ()),
-        *((("flags", ", ".join(readable(flag) for flag in group.flags)),) if group.flags else ()),
+        *((("flags", ", ".join(humanize_identifier(flag) for flag in group.flags)),) if group.flags else ()),
         *((("failures", _failures(group.failures)),) if group.failures.this_node or group.failures.other_nodes else ()),
         *((("failovers", str(group.failovers)),) if group.failovers else ()),
         *((("required proof", str(proof)),) if (proof := group.properties.get("required_proof")) != "lease" else ()),
@@ -366,19 +374,19 @@ def _resource(resource: ResourceView) -> Page:
     details = (
         ("resource", resource.full_name),
         ("type", resource.type),
-        ("state", f"{readable(resource.state)} (desired state: {resource.desired_state})"),
+        ("state", f"{humanize_identifier(resource.state)} (desired state: {resource.desired_state})"),
         ("owner", resource.owner or "none"),
         *((("detail", resource.detail),) if resource.detail else ()),
         *((("health check", resource.health_check),) if resource.health_check else ()),
-        *((readable(flag), flag_value or "yes") for flag, flag_value in resource.flags.items()),
+        *((humanize_identifier(flag), flag_value or "yes") for flag, flag_value in resource.flags.items()),
         *((("state since", resource.changed_at),) if resource.changed_at else ()),
         *((("restarts", str(resource.restarts)),) if resource.restarts else ()),
         *((("failures", _failures(resource.failures)),) if resource.failures != FailureCounts() else ()),
         *((("last failure", f"{resource.failed_at}: {resource.last_failure}"),) if resource.failed_at else ()),
         *((("next restart", resource.restart_at),) if resource.restart_at else ()),
         *((("next attempt", resource.retry_at),) if resource.retry_at else ()),
-        *((("last start took", seconds(resource.start_ms)),) if resource.start_ms else ()),
-        *((("last stop took", seconds(resource.stop_ms)),) if resource.stop_ms else ()),
+        *((("last start took", format_duration_ms(resource.start_ms)),) if resource.start_ms else ()),
+        *((("last stop took", format_duration_ms(resource.stop_ms)),) if resource.stop_ms else ()),
         *((("depends on", resource.depends_on),) if resource.depends_on else ()),
         *((("starts after", ", ".join(resource.starts_after)),) if resource.starts_after else ()),
         *((("possible owners", ", ".join(resource.possible_owners)),) if resource.possible_owners else ()),
@@ -388,13 +396,16 @@ def _resource(resource: ResourceView) -> Page:
 
 
 def _quorum(found: QuorumView) -> Page:
-    details = [("model", readable(found.model))]
+    details = [("model", humanize_identifier(found.model))]
     if found.kind:
-        place = ("record" if found.kind in LIGHT_KINDS else "storage", f"{readable(found.kind)} {found.path}")
+        place = (
+            "record" if found.kind in LIGHT_WITNESS_STORAGE_KINDS else "storage",
+            f"{humanize_identifier(found.kind)} {found.path}",
+        )
         details.append(("witness host", found.path) if found.kind == "witness" else place)
     if found.kind in {"directory", "block_device"}:
         details.append(("controlled by", found.holder or "no node"))
-    if found.kind in LIGHT_KINDS and found.holder:
+    if found.kind in LIGHT_WITNESS_STORAGE_KINDS and found.holder:
         details.append(("record names", found.holder))
     details.append(("votes of lost nodes", "can be removed" if found.dynamic_votes else "stay"))
     if found.lower_priority_node:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from quorate.model.problems import Problem
-from quorate.model.quorum.light_witness import LightRecord
+from quorate.model.quorum.light_witness import LightWitnessRecord
 
 
 class WitnessLost(Exception):
@@ -26,14 +26,14 @@ class LightWitness(Protocol):
         """Test the share or object store, leaving nothing behind. Return the problems; none if it is usable."""
         ...
 
-    async def read(self) -> LightRecord | None:
+    async def read(self) -> LightWitnessRecord | None:
         """Return the witness record, or None if none was ever written. Raises WitnessLost.
 
         The share or object store may return a stale record from its cache. A `swap` based on it then changes nothing.
         """
         ...
 
-    async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
+    async def swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
         """Compare-and-swap: atomically replace the record if it still equals `expected`.
 
         Return True if it was replaced. The generation of `wanted` must be higher than that of every earlier record. If

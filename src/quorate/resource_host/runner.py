@@ -26,9 +26,9 @@ from typing import Any, Final, assert_never
 
 from quorate.adapters.encryption import read_keyring_file
 from quorate.adapters.process.launcher import Launcher
-from quorate.model.cluster.versions import RELEASE
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.problems import Refused
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.daemon_requests import DaemonRequests
 from quorate.resource_host.facilities.address_table import AddressTable
@@ -178,7 +178,7 @@ class Runner:
             ),
             highest_tokens=dict(self._highest_tokens),
             locks={own: sorted(locks) for own, one in self._instances.items() if (locks := one.reports.locks)},
-            release=RELEASE,
+            release=PROTOCOL_RELEASE,
         )
 
     def report(self, state: channel.State | channel.ReplicaReport) -> None:
@@ -329,7 +329,7 @@ class Runner:
     async def _run_agent(self, spec: channel.Open, action: AgentAction) -> str:
         """Run an OCF agent action in a temporary `Instance`, because `spec` may not be the current one."""
         kind = await in_thread(find_type, spec.type_name)
-        properties = complete_properties(kind.manifest, spec.properties, spec.secrets)
+        properties = resolve_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_search=True)
         try:
             return await instance.search(action)
@@ -426,7 +426,7 @@ class Runner:
             timeout_s = max(MIN_IMPORT_TIMEOUT_S, command.deadlock_timeout_ms / 1000)
             with self.calls.track(command.resource_id, "import", timeout_s):
                 kind = find_type(command.type_name)
-            properties = complete_properties(kind.manifest, command.properties, command.secrets)
+            properties = resolve_properties(kind.manifest, command.properties, command.secrets)
         except UnknownType as problem:
             self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, safe_text(problem))
             return

@@ -13,8 +13,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, assert_never
 
 from quorate.model.base import replace
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.replication import DETAIL_TEXTS
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.replication import PROGRAM_OUTPUT_FIELDS
 from quorate.model.security.secret_mask import SecretMask
 from quorate.runtime.overriding import override
 from quorate.wire import host_channel as channel
@@ -40,22 +40,22 @@ class SecretRegistry:
 
     def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
         """Register the strings `parts` of a resource's secret property, so that they are masked in its output."""
-        properties = self._values.setdefault(stored_id(resource_id), {})
+        properties = self._values.setdefault(strip_instance_suffix(resource_id), {})
         previous = properties.get(name, [])
         if parts not in previous:
             properties[name] = [*previous, parts][-KEPT_VALUES:]
-            self._masks[stored_id(resource_id)] = SecretMask(
+            self._masks[strip_instance_suffix(resource_id)] = SecretMask(
                 part for values in properties.values() for value in values for part in value
             )
 
     def forget(self, resource_id: str) -> None:
         """Forget the secrets of a resource that was deleted."""
-        self._values.pop(stored_id(resource_id), None)
-        self._masks.pop(stored_id(resource_id), None)
+        self._values.pop(strip_instance_suffix(resource_id), None)
+        self._masks.pop(strip_instance_suffix(resource_id), None)
 
     def mask_of(self, resource_id: str) -> SecretMask:
         """Return the filter that masks one resource's secrets. All instances of a cloned resource share it."""
-        return self._masks.get(stored_id(resource_id), _NOTHING)
+        return self._masks.get(strip_instance_suffix(resource_id), _NOTHING)
 
     def mask_all(self, text: str) -> str:
         """Return `text` with the secrets of all resources masked. Only root may see the result."""
@@ -74,7 +74,7 @@ class SecretRegistry:
                 return replace(report, text=self._mask_and_truncate(report.resource_id, report.text, MAX_LOG_LENGTH))
             case channel.ReplicaReport():
                 hide = partial(self._mask_and_truncate, report.resource_id)
-                texts: dict[str, Any] = {name: hide(getattr(report.details, name)) for name in DETAIL_TEXTS}
+                texts: dict[str, Any] = {name: hide(getattr(report.details, name)) for name in PROGRAM_OUTPUT_FIELDS}
                 details = replace(report.details, **texts)
                 return replace(report, problem=hide(report.problem), details=details)
             case channel.CommandRefused():

@@ -10,7 +10,7 @@ from __future__ import annotations
 import importlib
 from typing import Any, Final
 
-from quorate.model.resources.replication import AGENT_TYPES
+from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest
 from quorate.sdk.resource_type import ResourceType
 
@@ -57,7 +57,7 @@ _WSFC_NAMES: Final = {
 FAMILIES: Final = {
     "systemd:": "quorate.resources.systemd_unit:unit_type",
     "ocf:": "quorate.resources.ocf.agent:agent_type",
-    AGENT_TYPES: "quorate.resources.ocf.replica:replicated_agent_type",
+    REPLICATED_OCF_TYPE_PREFIX: "quorate.resources.ocf.replica:replicated_agent_type",
 }
 """The import path of the function that creates the resource types with each name prefix. These raise ValueError."""
 
@@ -108,7 +108,7 @@ def find_manifest(type_name: str) -> Manifest:
 
 def is_agent(type_name: str) -> bool:
     """Return True if the resource type wraps an OCF agent. Loading such a type may execute the agent."""
-    return type_name.startswith(("ocf:", AGENT_TYPES))
+    return type_name.startswith(("ocf:", REPLICATED_OCF_TYPE_PREFIX))
 
 
 def needs_subprocess(type_name: str) -> bool:

@@ -21,7 +21,7 @@ import msgspec
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass
-from quorate.model.resources.subnets import reserved_as
+from quorate.model.resources.subnets import describe_reserved_address
 from quorate.resources.shared_properties import ms_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
@@ -295,7 +295,7 @@ class IpAddress(ResourceType):
             found = self.context.addresses.find_interface(settings.address, bits, network)
         except NoInterface as problem:
             raise MissingForNow(str(problem)) from problem
-        if use := reserved_as(found.address, f"{found.address}/{found.prefix_length}"):
+        if use := describe_reserved_address(found.address, f"{found.address}/{found.prefix_length}"):
             raise ResourceFailed(f"{found.address} is {use}")
         return found
 

@@ -16,7 +16,7 @@ from typing import Final
 from cronsim import CronSim, CronSimError
 
 from quorate.model.base import LocalValue
-from quorate.model.resources.job_runs import MAX_RUNS, JobRuns, RunCause
+from quorate.model.resources.job_runs import MAX_STORED_RUNS, JobRuns, RunCause
 
 LATE_AFTER_S: Final = 5.0
 """A run that starts more than this long after its scheduled time is shown as late."""
@@ -74,7 +74,7 @@ def read_zone(name: str) -> tzinfo:
 
 def history_cutoff_s(history: JobRuns) -> float:
     """Return the Unix time at which a job's run history begins. Earlier runs may have run, so they are skipped."""
-    return max(history.since_s, min(run.due_s for run in history.runs) if len(history.runs) >= MAX_RUNS else 0.0)
+    return max(history.since_s, min(run.due_s for run in history.runs) if len(history.runs) >= MAX_STORED_RUNS else 0.0)
 
 
 def next_run(

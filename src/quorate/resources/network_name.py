@@ -20,7 +20,7 @@ from typing import ClassVar, Final
 import msgspec
 
 from quorate.model.base import replace
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
+from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.packages import install_hint
 from quorate.runtime.overriding import override
@@ -41,7 +41,7 @@ CALL_TIMEOUT_MS: Final = 20_000
 SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=UPDATE_TIMEOUT_S)
 PROGRAM_MISSING: Final = 127
 
-_property: Final = partial(PropertyDefinition, takes_effect=TakesEffect.AT_ONCE)
+_property: Final = partial(PropertyDefinition, takes_effect=ApplyTime.AT_ONCE)
 
 MANIFEST: Final = Manifest(
     name="network_name",

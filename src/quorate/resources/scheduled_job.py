@@ -18,7 +18,7 @@ from typing import ClassVar, Final, Literal
 import msgspec
 
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.resources.job_runs import MAX_RUNS, JobRun, JobRuns, key_of
+from quorate.model.resources.job_runs import MAX_STORED_RUNS, JobRun, JobRuns, job_runs_key
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
@@ -203,7 +203,7 @@ class ScheduledJob(ResourceType):
         run = JobRun(
             due_s=due.due_s, local_time=due.local_time, cause=due.cause, node=self.context.node, began_s=_now_s()
         )
-        begun = replace(history, runs=(*history.runs, run)[-MAX_RUNS:])
+        begun = replace(history, runs=(*history.runs, run)[-MAX_STORED_RUNS:])
         await self._write(begun)  # from now on, no other node starts this run
         program = Program(
             arguments=tuple(shlex.split(settings.command_line)),
@@ -229,7 +229,7 @@ class ScheduledJob(ResourceType):
 
     async def _read(self, settings: Settings) -> JobRuns:
         """Return the run history. A new schedule applies from now on, so its past times are not caught up."""
-        key = key_of(self.context.resource_id)
+        key = job_runs_key(self.context.resource_id)
         while True:
             try:
                 stored = await self.context.stored_values.read(key)
@@ -250,7 +250,7 @@ class ScheduledJob(ResourceType):
     async def _write(self, runs: JobRuns) -> None:
         while True:
             try:
-                await self.context.stored_values.write(key_of(self.context.resource_id), encode(runs))
+                await self.context.stored_values.write(job_runs_key(self.context.resource_id), encode(runs))
             except NotStored as problem:
                 await self._wait_for_store(problem)
             else:

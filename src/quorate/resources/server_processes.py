@@ -21,7 +21,7 @@ from quorate.files.paths import read_head
 from quorate.files.processes import Process, processes_of, read_process
 from quorate.model.base import LocalValue, Value
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.unmanaged import MACHINE_TYPE
+from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE
 from quorate.runtime.clock import boot_time_s
 
 REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
@@ -49,7 +49,7 @@ class ServerKey(Value, frozen=True):
     @staticmethod
     def of(kind: str, resource_id: str, properties: Mapping[str, PropertyValue]) -> ServerKey:
         """Build the search criteria for the server of a PostgreSQL, Redis, container or VM resource."""
-        if kind == MACHINE_TYPE:
+        if kind == VIRTUAL_MACHINE_TYPE:
             return ServerKey(kind, str(properties["domain"]))
         if kind == "container":
             return ServerKey(kind, container_name(resource_id), "root")
@@ -189,6 +189,6 @@ FINDERS: Final[Mapping[str, Callable[[ServerKey, Sequence[Process]], FoundServer
     "container": _container,
     "postgresql": _postgresql,
     "redis": _redis,
-    MACHINE_TYPE: lambda key, _: find_vm(key.place),
+    VIRTUAL_MACHINE_TYPE: lambda key, _: find_vm(key.place),
 }
 """The finder for each type whose server can also be started outside the cluster."""

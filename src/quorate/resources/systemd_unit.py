@@ -11,8 +11,8 @@ import re
 from typing import ClassVar, Final
 
 from quorate.model.resources.node_check import NodeCheck
-from quorate.model.resources.resource_type import Characteristic, Manifest
-from quorate.model.resources.units import SUFFIX, TYPE_PREFIX, is_needed_by_machine, unit_of
+from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
+from quorate.model.resources.units import SERVICE_UNIT_SUFFIX, SYSTEMD_TYPE_PREFIX, is_essential_unit, unit_name_of_type
 from quorate.resources.long_steps import wait_with_progress
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
@@ -104,9 +104,11 @@ class SystemdUnit(ResourceType):
 @functools.cache
 def unit_type(type_name: str) -> type[SystemdUnit]:
     """Return the resource type for a name such as `systemd:nginx`. Raises ValueError if the name is invalid."""
-    name = type_name.removeprefix(TYPE_PREFIX).removesuffix(SUFFIX)
+    name = type_name.removeprefix(SYSTEMD_TYPE_PREFIX).removesuffix(SERVICE_UNIT_SUFFIX)
     if name.endswith("@"):
-        raise ValueError(f"{name}{SUFFIX} is a template; name one instance of it: {TYPE_PREFIX}{name}NAME")
+        raise ValueError(
+            f"{name}{SERVICE_UNIT_SUFFIX} is a template; name one instance of it: {SYSTEMD_TYPE_PREFIX}{name}NAME"
+        )
     if not _NAME.fullmatch(name):
         raise ValueError(f"{type_name} does not name a systemd service")
     stem, _, kind = name.rpartition(".")
@@ -114,18 +116,18 @@ def unit_type(type_name: str) -> type[SystemdUnit]:
         raise ValueError(
             f"{name} is a {kind} unit, and only services can be resources; {_OTHER_KINDS[kind].format(stem)}"
         )
-    if is_needed_by_machine(name):
-        raise ValueError(f"{name}{SUFFIX} must run on every node, but a resource runs on one node only")
+    if is_essential_unit(name):
+        raise ValueError(f"{name}{SERVICE_UNIT_SUFFIX} must run on every node, but a resource runs on one node only")
     manifest = Manifest(
-        name=f"{TYPE_PREFIX}{name}",
+        name=f"{SYSTEMD_TYPE_PREFIX}{name}",
         display_name=f"systemd unit {name}",
-        description=f"The systemd unit {name}{SUFFIX}. The resource is online while systemd says that it is active.",
+        description=f"The systemd unit {name}{SERVICE_UNIT_SUFFIX}. The resource is online while systemd says that it is active.",
         handle_kinds=("unit",),
         can_have_copies=True,
         can_be_suspended=True,
-        characteristics=Characteristic.SINGLE_CLUSTER_INSTANCE.value,
+        characteristics=TypeCharacteristic.SINGLE_CLUSTER_INSTANCE.value,
         separate_monitor=False,
         watches_itself=True,
         can_adopt=True,
     )
-    return type("SystemdUnit", (SystemdUnit,), {"manifest": manifest, "unit": unit_of(type_name)})
+    return type("SystemdUnit", (SystemdUnit,), {"manifest": manifest, "unit": unit_name_of_type(type_name)})

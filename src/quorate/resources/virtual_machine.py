@@ -19,9 +19,9 @@ from xml.etree import ElementTree as ET
 
 import msgspec
 
-from quorate.model.resources.node_check import NOT_RUNNING, NodeCheck
+from quorate.model.resources.node_check import NOT_RUNNING_CHECK_CODE, NodeCheck
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
+from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.one_shot import run_one_shot
@@ -73,14 +73,14 @@ MANIFEST: Final = Manifest(
             example="migrate_to=qemu+ssh://{node}/system",
             words="address of libvirt on the next node for live migration, where {node} stands for its name; empty: "
             "the machine is shut down and started again",
-            takes_effect=TakesEffect.AT_ONCE,
+            takes_effect=ApplyTime.AT_ONCE,
         ),
         PropertyDefinition(
             name="migration_options",
             kind=PropertyKind.STRING,
             default="",
             words="more options for `virsh migrate`, quoted as in a shell",
-            takes_effect=TakesEffect.AT_ONCE,
+            takes_effect=ApplyTime.AT_ONCE,
         ),
         number_property(
             "stop_grace_s",
@@ -118,7 +118,11 @@ class VirtualMachine(ResourceType):
         domain = self.read_settings(Settings).domain
         runs = await in_thread(qemu_process, domain) is not None
         words, reason = f"virtual machine {domain} is off", "a start on another node would run it twice"
-        return (NodeCheck(code=NOT_RUNNING, words=words, passed=not runs, reason=reason * runs, property="domain"),)
+        return (
+            NodeCheck(
+                code=NOT_RUNNING_CHECK_CODE, words=words, passed=not runs, reason=reason * runs, property="domain"
+            ),
+        )
 
     @override
     async def probe(self) -> str:

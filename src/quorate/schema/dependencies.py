@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.problems import Problem
-from quorate.model.resources.workload import ShownResourceState
+from quorate.model.resources.workload import DisplayResourceState
 
 
 class DependencyRequest(Value, frozen=True, kw_only=True):
@@ -34,7 +34,7 @@ class DependencyView(Value, frozen=True, kw_only=True):
     starts_after: tuple[str, ...] = ()
     parts: tuple[tuple[str, ...], ...] = ()
     """The dependency as lists of resources. At least one resource of each list must be online."""
-    state: ShownResourceState
+    state: DisplayResourceState
 
 
 class GroupDependencies(Value, frozen=True, kw_only=True):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.resources.workload import GroupState, ShownResourceState
+from quorate.model.resources.workload import DisplayResourceState, GroupState
 from quorate.schema.objects import AsOf, CloneView, NodeState, ReasonView, ReplicationView
 
 
@@ -89,7 +89,7 @@ class ResourceExplanation(Value, frozen=True, kw_only=True):
     group: str
     headline: str
     """A one-line summary, which no other field repeats: `site runs on n1, in group web.`"""
-    state: ShownResourceState
+    state: DisplayResourceState
     why_so: tuple[str, ...]
     waits_for: tuple[str, ...] = ()
     if_it_fails: tuple[str, ...] = ()

@@ -14,7 +14,7 @@ from quorate.model.problems import Problem
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import BackupTimes, Lag, ReplicaRole
-from quorate.model.resources.workload import GroupState, ShownResourceState
+from quorate.model.resources.workload import DisplayResourceState, GroupState
 
 NodeState = Literal[
     "up", "suspended", "paused", "draining", "stopping", "joining", "down", "being_evicted", "in_quarantine"
@@ -133,7 +133,7 @@ class ResourceView(Value, frozen=True, kw_only=True):
     name: str
     type: str
     group: str
-    state: ShownResourceState
+    state: DisplayResourceState
     desired_state: DesiredState
     owner: str = ""
     detail: str = ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.security.users import DEFAULT_DAYS, RoleName
+from quorate.model.security.users import DEFAULT_VALIDITY_DAYS, RoleName
 
 
 class UserCertificateRequest(Value, frozen=True, kw_only=True):
@@ -16,7 +16,7 @@ class UserCertificateRequest(Value, frozen=True, kw_only=True):
     """`viewer`, `operator` or `administrator`."""
     certificate_request: str
     """The certificate signing request, in PEM format."""
-    days: int = DEFAULT_DAYS
+    days: int = DEFAULT_VALIDITY_DAYS
 
 
 class CertificateRenewalRequest(Value, frozen=True, kw_only=True):

@@ -27,7 +27,7 @@ from pathlib import Path
 
 import msgspec
 
-from quorate.model.resources.replication import NO_DETAILS, ReplicaDetails
+from quorate.model.resources.replication import EMPTY_REPLICA_DETAILS, ReplicaDetails
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
 
@@ -203,7 +203,7 @@ class ReplicatedType(ResourceType):
 
         The host polls every second, also during `rebuild`.
         """
-        return NO_DETAILS
+        return EMPTY_REPLICA_DETAILS
 
     async def stop_standby(self) -> None:
         """Stop a standby, because an administrator has requested a restart or a rebuild. It must stay stopped."""

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from typing import Final, NoReturn, TypeVar
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import check_manifest, complete_properties, secret_values
+from quorate.model.resources.resource_type import check_manifest, resolve_properties, secret_values
 from quorate.runtime.tasks import start_task
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import Failure, ResourceFailed, ResourceType
@@ -87,7 +87,7 @@ async def run_calls(
     interference. Missing properties get the manifest's defaults. Raise Refused if the properties are invalid.
     """
     secrets = secret_values(kind.manifest, properties)
-    context = MemoryContext(complete_properties(kind.manifest, properties), world, secrets)
+    context = MemoryContext(resolve_properties(kind.manifest, properties), world, secrets)
     answer: object = None
     problem: Exception | None = None
     try:
@@ -285,7 +285,7 @@ async def _add_checks(kind: type[ResourceType], properties: Mapping[str, Propert
 
 async def _survives_interruption(kind: type[ResourceType], properties: Mapping[str, PropertyValue]) -> bool:
     """Return True if no program or address is left after a cancelled `online` and a `terminate`."""
-    context = MemoryContext(complete_properties(kind.manifest, properties), World(stalls=True))
+    context = MemoryContext(resolve_properties(kind.manifest, properties), World(stalls=True))
     instance = kind(context)
     await instance.open()
     online = start_task(instance.online(), "online", raises=Exception)

@@ -18,10 +18,10 @@ from urllib.parse import quote
 from starlette.responses import RedirectResponse, Response
 
 from quorate.model.base import replace
-from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem, error
-from quorate.model.resources.node_values import AT
+from quorate.model.resources.node_values import OVERRIDE_SEPARATOR
 from quorate.output.actions import consequences
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse
@@ -102,7 +102,7 @@ class Dialogs:
     async def _commit(
         self, session: str, time_s: float, dialog: Dialog, *, seen: str, query: Mapping[str, str]
     ) -> None:
-        change_id = create_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_change_id else ""
+        change_id = create_change_id(time_s, os.urandom(ULID_RANDOM_BYTES)) if dialog.has_change_id else ""
         own = {"change_id": change_id} if change_id else {}
         made = await self._daemon.change(
             session,
@@ -188,7 +188,7 @@ def _is_allowed(summary: ClusterSummary, dialog: Dialog) -> bool:
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
     """Return the name of the form field that a problem concerns, or "" if there is none."""
     places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
-    places = ("node_values",) if AT in problem.where else places
+    places = ("node_values",) if OVERRIDE_SEPARATOR in problem.where else places
     return next((name for place in places for name in (SETTING_PREFIX + place, place) if name in names), "")
 
 

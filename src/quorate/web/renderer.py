@@ -7,7 +7,7 @@ import datetime as dt
 
 from starlette.responses import HTMLResponse, Response
 
-from quorate.model.text.formatting import capitalized, join_names, readable, seconds
+from quorate.model.text.formatting import capitalize_sentence, format_duration_ms, humanize_identifier, join_names
 from quorate.output.actions import menu_actions
 from quorate.output.cluster_summary import MAX_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text
@@ -34,9 +34,9 @@ class Renderer:
         self._daemon, self._views, self._status_cache, self._results = daemon, views, status_cache, results
         self._templates = create_environment()
         self._templates.filters["listed"] = join_names
-        self._templates.filters["capitalize_first"] = capitalized
+        self._templates.filters["capitalize_first"] = capitalize_sentence
         self._templates.filters["backups_text"] = backups_text
-        self._templates.filters |= {"readable": readable, "seconds": seconds, "month": month_name}
+        self._templates.filters |= {"readable": humanize_identifier, "seconds": format_duration_ms, "month": month_name}
         self._templates.globals.update(
             mark=drawing.state_icon,
             icon=drawing.icon,

@@ -6,7 +6,7 @@ from typing import Final
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
-from quorate.model.text.formatting import readable
+from quorate.model.text.formatting import humanize_identifier
 
 _BIDI: Final = (0x061C, 0x200E, 0x200F, *range(0x202A, 0x202F), *range(0x2066, 0x206A))
 _INVISIBLE: Final = {
@@ -29,5 +29,5 @@ def create_environment() -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    templates.filters["readable"] = readable
+    templates.filters["readable"] = humanize_identifier
     return templates

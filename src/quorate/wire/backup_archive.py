@@ -15,7 +15,7 @@ import io
 import tarfile
 from typing import Final
 
-from quorate.model.backup.archive import BACKUP_FORMAT, Backup, BackupEntry, BackupManifest
+from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, Backup, BackupEntry, BackupManifest
 from quorate.model.base import CorruptData, Value, decode, encode
 
 MANIFEST: Final = "manifest.json"
@@ -69,8 +69,10 @@ def read_archive(data: bytes, where: str) -> Backup:
     if entries_digest(described).encode() != mark.strip():
         raise CorruptData(where, f"{MANIFEST} does not match the end mark")
     form = decode(described, _Form, f"{where}: {MANIFEST}").format
-    if form > BACKUP_FORMAT:
-        raise CorruptData(where, f"it has format {form}, but this release reads only formats up to {BACKUP_FORMAT}")
+    if form > BACKUP_FORMAT_VERSION:
+        raise CorruptData(
+            where, f"it has format {form}, but this release reads only formats up to {BACKUP_FORMAT_VERSION}"
+        )
     manifest = decode(described, BackupManifest, f"{where}: {MANIFEST}")
     if (len(lines), entries_digest(lines)) != (manifest.size_bytes, manifest.sha256):
         raise CorruptData(where, f"{ENTRIES} does not match the checksum in the manifest")

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from quorate.model.base import MutableState, Value, decode, encode
-from quorate.model.problems import Problem, error, quoted
+from quorate.model.problems import Problem, error, quote_name
 from quorate.schema.configuration import Configuration
 
 MAX_DEPTH: Final = 10
@@ -163,7 +163,7 @@ class _Reader:
             if inner.key in inner.items:
                 first = self._content.lines[path]
                 self._problems.append(
-                    error("file_name_twice", where=f"line {line}", name=quoted(inner.key), first=first)
+                    error("file_name_twice", where=f"line {line}", name=quote_name(inner.key), first=first)
                 )
             self._content.lines[path] = line
             return path

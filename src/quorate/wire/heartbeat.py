@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 
 VERSION: Final = b"Q2"
 MAC_BYTES: Final = 16
@@ -50,7 +50,7 @@ class Frame(NamedTuple):
     """True if the datagram is padded to the MTU, to test that the path carries full-size packets."""
     gets_large: bool = True
     """True if large datagrams of the receiver arrive at the sender over this network."""
-    seen_log: MemberLog | None = None
+    seen_log: RaftLogPosition | None = None
     """The newest log position of the receiver's etcd member that the sender has seen."""
     refused: bool = False
     """True if the sender rejects the receiver, because another machine already has the receiver's node identity."""
@@ -81,7 +81,7 @@ def encode_frame(frame: Frame, key: bytes, size: int = 0) -> bytes:
 
 
 @lru_cache(maxsize=CACHE_SIZE)
-def _encode_tail(message: Message, seen_log: MemberLog | None, bits: int) -> bytes:
+def _encode_tail(message: Message, seen_log: RaftLogPosition | None, bits: int) -> bytes:
     """Encode the tail of a datagram, which is the same on every network."""
     body: list[object] = [seen_log, message.sender.node, message.sender.incarnation, message.epoch, message.sent_at]
     match message:
@@ -165,7 +165,7 @@ def _frame(data: bytes) -> Frame:
 
 
 @lru_cache(maxsize=CACHE_SIZE)
-def _decode_tail(end: bytes) -> tuple[Message, MemberLog | None, int]:
+def _decode_tail(end: bytes) -> tuple[Message, RaftLogPosition | None, int]:
     seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads("[" + end.decode())
     _check_integers(node, epoch)
     sender = Peer(node, _text(incarnation))
@@ -222,11 +222,11 @@ def _nodes(value: object) -> tuple[int, ...]:
     return tuple(value)
 
 
-def _log(value: object) -> MemberLog | None:
+def _log(value: object) -> RaftLogPosition | None:
     if value is None:
         return None
     if not isinstance(value, list):
         raise TypeError("the state of a log is expected")
     member, index = value
     _check_integers(index)
-    return MemberLog(_text(member), index)
+    return RaftLogPosition(_text(member), index)

@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeVar
 import msgspec
 
 from quorate.model.base import DECODING_ERRORS
-from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.replication import NO_DETAILS, ReplicaDetails, ReplicaRequest
+from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.replication import EMPTY_REPLICA_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.model.security.secret import Secret
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
@@ -301,7 +301,7 @@ class State(_Message, frozen=True, tag="state"):
     """Describes the instance that was already running when the cluster started the resource on this node."""
     maintained: bool = False
     """True if failed health checks are currently ignored."""
-    check: CheckResult | None = None
+    check: HealthCheckResult | None = None
     """The result of the additional health check, while the resource is online."""
     waits_for_network: bool = False
     """True while the resource is online, but one of its addresses waits for its interface."""
@@ -340,7 +340,7 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     """A problem that has persisted for some seconds, such as a failing step. Empty if there is none."""
     is_not_followed: bool = False
     """True if the last promotion failed because its members did not follow."""
-    details: ReplicaDetails = NO_DETAILS
+    details: ReplicaDetails = EMPTY_REPLICA_DETAILS
     request: str = ""
     """ID of the last request for which the replica has restarted, failed to restart, or begun a rebuild."""
 

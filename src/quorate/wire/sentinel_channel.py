@@ -16,7 +16,7 @@ from typing import Any, Final, Protocol
 from quorate.core.authority.messages import GroupLimit, Heard, Order, Peer, Renewal, Report, SuspendLimits, Unsettled
 from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.core.network.paths import PathState
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 
 PEER_CACHE_SIZE = 128
 """Size of the cache of serialized per-peer report entries. An idle peer's entry rarely changes."""
@@ -73,7 +73,7 @@ class MemberProgress:
     Heartbeats carry it to the other nodes, which remember it.
     """
 
-    log: MemberLog | None
+    log: RaftLogPosition | None
     in_use: bool
     """True if the etcd member runs and votes with this log."""
     led: bool
@@ -266,8 +266,8 @@ def _heard(text: str) -> Heard:
     )
 
 
-def _log(raw: Sequence[Any] | None) -> MemberLog | None:
-    return None if raw is None else MemberLog(*raw)
+def _log(raw: Sequence[Any] | None) -> RaftLogPosition | None:
+    return None if raw is None else RaftLogPosition(*raw)
 
 
 def _path(raw: list[Any]) -> PathState:

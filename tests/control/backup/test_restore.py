@@ -33,7 +33,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.problems import Severity
 from quorate.model.records import Put
-from quorate.model.resources.database_jobs import BACKUP_RECORD
+from quorate.model.resources.database_jobs import BACKUP_WRITER_KEY
 from quorate.model.resources.group_data import GroupData, StoredValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
@@ -46,7 +46,7 @@ from quorate.wire.backup_archive import entries_digest, entry_lines, read_archiv
 MEMBERSHIP_KEYS = (
     keys.COORDINATOR,
     keys.MEMBER,
-    keys.JOIN,
+    keys.JOIN_REQUEST,
     keys.ASSIGNMENT,
     keys.STATUS,
     keys.SPEC_NODE,
@@ -62,7 +62,7 @@ async def make(world: NodeInMemory, name: str) -> None:
 async def alone(world: NodeInMemory) -> None:
     """Declare the other nodes down."""
     for node in (2, 3):
-        await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+        await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
 
 
 async def save_a_file(world: NodeInMemory, resource: str) -> None:
@@ -70,8 +70,8 @@ async def save_a_file(world: NodeInMemory, resource: str) -> None:
     own = resource_id(world, resource)
     spec = replace(world.view.resources[own].record, checkpoints=(Checkpoint(id="c", path="/srv/web/settings"),))
     state = CheckpointState(chunks=1, size_bytes=3, digest="d", slot="a")
-    await world.engine.client("others").commit((), [Put(keys.checkpoint_chunk(own, "c", "a", 0), b"abc")])
-    await world.put((keys.SPEC_RESOURCE + own, spec), (keys.checkpoint(own, "c"), state))
+    await world.engine.client("others").commit((), [Put(keys.checkpoint_chunk_key(own, "c", "a", 0), b"abc")])
+    await world.put((keys.SPEC_RESOURCE + own, spec), (keys.checkpoint_key(own, "c"), state))
 
 
 async def kept(world: NodeInMemory) -> bytes:
@@ -186,14 +186,14 @@ async def test_restore_deletes_under_the_same_rule_as_a_delete_command(world: No
     up = world.view.authority.members[3].record
     for group in ("new", "web"):
         await make_resource(world, f"{group}-all", group, type=kind)
-        await world.put((keys.member(3), replace(up, state="down")))
+        await world.put((keys.member_key(3), replace(up, state="down")))
         assert await refused(world, archive, force=True) >= {"host_node_not_available"}
-        await world.put((keys.member(3), up))
+        await world.put((keys.member_key(3), up))
         await put_back(world, archive, force=True)
     assert {known.record.name for known in world.view.resources.values()} == {"web-app"}
 
 
-@pytest.mark.parametrize("prefix", [keys.GROUP_DATA, keys.STORED_VALUES])
+@pytest.mark.parametrize("prefix", [keys.GROUP_DATA, keys.RESOURCE_DATA])
 async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer_ones(
     world: NodeInMemory, prefix: str
 ) -> None:
@@ -204,7 +204,7 @@ async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer
         saved[name] = prefix + (group if prefix == keys.GROUP_DATA else next(iter(world.view.resources_of[group])))
     old, new = (GroupData(keys={"a": StoredValue(value=value, version=1)}) for value in (b"old", b"new"))
     # A restored database must not write to the repository of the original.
-    writer = {BACKUP_RECORD: old.keys["a"]} if prefix == keys.STORED_VALUES else {}
+    writer = {BACKUP_WRITER_KEY: old.keys["a"]} if prefix == keys.RESOURCE_DATA else {}
     await world.put(*((key, replace(old, keys=old.keys | writer)) for key in saved.values()))
     archive = await kept(world)
     await world.put((saved["web"], new))
@@ -360,7 +360,7 @@ async def test_large_restore_is_written_in_several_transactions(world: NodeInMem
 
 
 @pytest.mark.parametrize("restarted", [False, True])
-@pytest.mark.parametrize("prefix", [keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.SPEC_SET, keys.SPEC_CLUSTER])
+@pytest.mark.parametrize("prefix", [keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.SPEC_GROUP_SET, keys.SPEC_CLUSTER])
 async def test_restore_repairs_damaged_records(world: NodeInMemory, prefix: str, restarted: bool) -> None:
     """The status proposes a restore for damaged records. Every restore once failed, because of the unread revision."""
     await make(world, "web")
@@ -422,11 +422,11 @@ def hostile(world: NodeInMemory) -> tuple[tuple[str, Value], ...]:
         (keys.SPEC_RESOURCE + "r", program),
         (keys.SPEC_RESOURCE + "s", ResourceSpec(id="s", name="web-APP", type="no/type", group="none")),
         (keys.SPEC_RESOURCE + "u", ResourceSpec(id="u", name="web-app", type="no/type", group="none")),
-        (keys.SPEC_FENCE + "pdu", pdu),
+        (keys.SPEC_FENCE_DEVICE + "pdu", pdu),
         (keys.SPEC_GROUP + "g", GroupSpec(id="g", name="../up", priority=-1, depends_on=(("g",),))),
-        (keys.SPEC_SET + "t", GroupSetSpec(id="t", name="", groups=("gone",), startup_delay_s=-1)),
+        (keys.SPEC_GROUP_SET + "t", GroupSetSpec(id="t", name="", groups=("gone",), startup_delay_s=-1)),
         (keys.SPEC_NETWORK + "n", NetworkSpec(id="n", name="a\nb", prefixes=("127.0.1.0/24",), metric=-1)),
-        (keys.checkpoint("r", "c"), CheckpointState(chunks=10**12, size_bytes=1)),
+        (keys.checkpoint_key("r", "c"), CheckpointState(chunks=10**12, size_bytes=1)),
         (f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="node2\u202e")),
     )
 
@@ -472,7 +472,7 @@ async def test_backup_is_refused_if_a_program_in_it_has_no_user(world: NodeInMem
     [
         (keys.SPEC_GROUP + "a/b", GroupSpec(id="a/b", name="x")),
         (keys.SPEC_GROUP + "a", GroupSpec(id="b", name="x")),
-        (keys.SPEC_FENCE + "x", FenceDevice(name="x", agent="fence_x", plugs={"one": "1"})),
+        (keys.SPEC_FENCE_DEVICE + "x", FenceDevice(name="x", agent="fence_x", plugs={"one": "1"})),
         (keys.SPEC_NETWORK + "n", b'{"id":"n","name":"n","prefixes":[],"role":"owner"}'),
         (keys.SPEC_GROUP + "a", b'{"id":"a","na\xff":1}'),
         (keys.SPEC_GROUP + "a", GroupSpec(id="a", name="x", description="y" * (1 << 20))),
@@ -510,9 +510,9 @@ async def test_backup_without_the_content_of_checkpoints_can_be_restored(world: 
     point = Checkpoint(id="c", path="/srv/web/settings")
     spec = ResourceSpec(
         id="r", name="r", type="generic_application", group=world.group_id("web"), checkpoints=(point,),
-        properties={"command_line": "/bin/true", "user": "root"}, can_be_suspended=True, can_have_copies=True,
+        properties={"command_line": "/bin/true", "user": "root"}, can_be_suspended=True, can_be_cloned=True,
     )  # fmt: skip
-    saved = (keys.checkpoint("r", "c"), CheckpointState(chunks=1, size_bytes=3, digest="d"))
+    saved = (keys.checkpoint_key("r", "c"), CheckpointState(chunks=1, size_bytes=3, digest="d"))
     done = await put_back(world, with_records(await kept(world), (keys.SPEC_RESOURCE + "r", spec), saved))
     assert "checkpoint_not_kept" in {problem.code for problem in done.problems}
     assert world.view.resources["r"].record == spec

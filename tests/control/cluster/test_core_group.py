@@ -17,8 +17,8 @@ from quorate.control.queries.status import cluster_status
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.workload import (
-    CORE_ADDRESS,
-    CORE_GROUP,
+    CORE_ADDRESS_RESOURCE_ID,
+    CORE_GROUP_ID,
     Assignment,
     GroupStatus,
     ResourceStatus,
@@ -47,10 +47,10 @@ def shown_address(world: NodeInMemory) -> object:
 async def test_cluster_gets_its_address_in_a_core_group_that_should_be_online(world: NodeInMemory) -> None:
     assert shown_address(world) == ""
     await run(world, set_cluster(address="127.0.1.100", description="ours"))
-    group, address = world.view.groups[CORE_GROUP].record, world.view.resources[CORE_ADDRESS].record
-    assert (group.name, address.name, address.group) == ("cluster", "cluster-address", CORE_GROUP)
+    group, address = world.view.groups[CORE_GROUP_ID].record, world.view.resources[CORE_ADDRESS_RESOURCE_ID].record
+    assert (group.name, address.name, address.group) == ("cluster", "cluster-address", CORE_GROUP_ID)
     assert (address.properties["address"], address.properties["prefix_length"]) == ("127.0.1.100", 24)
-    assert world.view.intent(CORE_GROUP).persistent_state
+    assert world.view.intent(CORE_GROUP_ID).persistent_state
     assert world.view.cluster_spec.description == "ours"
     assert shown_address(world) == cluster_status(world).address == "127.0.1.100"
     assert api_endpoint_urls(world.view)[0] == "https://127.0.1.100:7400"
@@ -70,8 +70,8 @@ async def test_core_group_takes_a_free_name_if_other_groups_have_its_usual_name(
     await make_group(world, "Cluster")
     await make_resource(world, "cluster-address", "Cluster")
     await run(world, set_cluster(address="127.0.1.100"))
-    assert world.view.groups[CORE_GROUP].record.name == "cluster-2"
-    assert world.view.resources[CORE_ADDRESS].record.name == "cluster-address"
+    assert world.view.groups[CORE_GROUP_ID].record.name == "cluster-2"
+    assert world.view.resources[CORE_ADDRESS_RESOURCE_ID].record.name == "cluster-address"
 
 
 @pytest.mark.parametrize(
@@ -157,7 +157,7 @@ async def test_certificate_is_renewed_for_a_new_address_before_its_end_and_after
     )
     await run(world, start_key_rotation)
     assert not certificate.needs_new_certificate(world.view, now_s), "the shared keys are still being replaced"
-    await world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
+    await world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done")))
     assert certificate.needs_new_certificate(world.view, now_s)
     await made_certificate(world)
     await run(world, set_cluster(address="127.0.1.101"))
@@ -173,7 +173,7 @@ async def test_certificate_of_the_site_stays_and_its_problems_are_reported(world
     assert certificate.custom_certificate_warnings(world.view, world.wall_time_s()) == []
     evicted = await run(world, lambda v, c: evict_node(v, "node3", EvictRequest(), c))
     assert "site_certificate_known" in [problem.code for problem in evicted.warnings]
-    await world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
+    await world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done")))
     assert "site_certificate_known" in {problem.code for problem in cluster_status(world).problems}
     await run(world, certificate.reset_certificate)
     assert certificate.needs_new_certificate(world.view, world.wall_time_s())
@@ -192,12 +192,17 @@ async def test_changed_address_is_used_at_once_and_dns_names_lead_to_it(world: N
         values = {"name": name, "address": address, "server": "127.0.0.1", "key_name": "k", "key": "c2VjcmV0"}
         await make_resource(world, name, "cluster", type="network_name", properties=values)
     status = GroupStatus(
-        group=CORE_GROUP, incarnation="1.a", number=1, resources={CORE_ADDRESS: ResourceStatus(state="online")}
+        group=CORE_GROUP_ID,
+        incarnation="1.a",
+        number=1,
+        resources={CORE_ADDRESS_RESOURCE_ID: ResourceStatus(state="online")},
     )
-    owner = Assignment(group=CORE_GROUP, owner=1, incarnation="1.a", number=1)
-    await world.put((f"{keys.ASSIGNMENT}{CORE_GROUP}", owner), (keys.status_group(1, CORE_GROUP), status))
+    owner = Assignment(group=CORE_GROUP_ID, owner=1, incarnation="1.a", number=1)
+    await world.put((f"{keys.ASSIGNMENT}{CORE_GROUP_ID}", owner), (keys.group_status_key(1, CORE_GROUP_ID), status))
     changed = await run(world, set_cluster(address="127.0.1.101"))
-    assert world.view.intent(CORE_GROUP).fail[CORE_ADDRESS].id == changed.operation, "the address is restarted"
+    assert world.view.intent(CORE_GROUP_ID).fail[CORE_ADDRESS_RESOURCE_ID].id == changed.operation, (
+        "the address is restarted"
+    )
     names = {known.record.name: known.record.properties.get("address") for known in world.view.resources.values()}
     assert names == {
         "cluster-address": "127.0.1.101",
@@ -208,9 +213,9 @@ async def test_changed_address_is_used_at_once_and_dns_names_lead_to_it(world: N
 
 async def test_changed_address_that_could_not_come_online_is_tried_again(world: NodeInMemory) -> None:
     await run(world, set_cluster(address="127.0.1.100"))
-    tried = world.view.intent(CORE_GROUP).clear_failures
+    tried = world.view.intent(CORE_GROUP_ID).clear_failures
     await run(world, set_cluster(address="127.0.1.101"))
-    assert world.view.intent(CORE_GROUP).clear_failures > tried
+    assert world.view.intent(CORE_GROUP_ID).clear_failures > tried
 
 
 async def test_core_group_waits_for_no_other_group(world: NodeInMemory) -> None:

@@ -92,7 +92,7 @@ async def test_views_and_audit_log_contain_no_values_of_fence_device_secrets(wor
 async def test_fence_device_view_lists_past_calls_with_node_and_result(world: NodeInMemory) -> None:
     await run(world, create())
     call = FenceAttempt(at="2027-01-15T08:00:00Z", device="ipmi", action="off", succeeded=True, duration_ms=9, by=1)
-    await world.put((keys.fencing(3), FenceHistory(attempts=(call,))))
+    await world.put((keys.fencing_history_key(3), FenceHistory(attempts=(call,))))
     (reported,) = show_device(world, "ipmi").history
     assert (reported.node, reported.by, reported.succeeded) == ("node3", "node1", True)
 
@@ -103,7 +103,7 @@ async def test_fence_device_check_asks_for_the_state_of_every_plug_and_switches_
     assert (await run_device_test(world, "ipmi")).succeeded
     world.agents.plugs["7"] = False
     assert not (await run_device_test(world, "ipmi")).succeeded, "node3 runs, so plug 7 is not its plug"
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     found = await run_device_test(world, "ipmi")
     assert found.succeeded
     assert [(check.node, check.found) for check in found.checks] == [("", "answers"), ("node2", "on"), ("node3", "off")]

@@ -17,7 +17,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.network.discovery import discover_networks, networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import Value, replace
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
+from quorate.model.cluster.topology import AdapterStatus, NodeAdaptersStatus
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import NewName, PropertyChange
 
@@ -36,8 +36,8 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
                 AdapterStatus(name="eth0", hardware_address="02:00:00:00:00:01", addresses=(f"127.0.1.{node}/24",)),
                 AdapterStatus(name="eth1", addresses=(f"127.0.2.{node}/24",)),
             )
-            adapters = AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards)
-            await made.put((keys.status(node, "adapters"), adapters))
+            adapters = NodeAdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards)
+            await made.put((keys.node_status_key(node, "adapters"), adapters))
         yield made
 
 
@@ -46,7 +46,7 @@ async def hear(world: NodeInMemory, **rows: tuple[str, str, str]) -> None:
     ids = {known.record.name: known.record.id for known in world.view.networks.values()}
     for node in (1, 2, 3):
         heard = {ids[name]: tuple(int(digit) for digit in words[node - 1]) for name, words in rows.items()}
-        await world.put((keys.status(node, "paths"), paths_report(node, heard, 3)))
+        await world.put((keys.node_status_key(node, "paths"), paths_report(node, heard, 3)))
 
 
 def setting(name: str, **properties: PropertyValue) -> Command:
@@ -122,7 +122,10 @@ async def test_new_default_role_applies_only_to_networks_that_are_found_later(wo
     for node in (1, 2):
         cards = (AdapterStatus(name="eth2", addresses=(f"192.0.2.{node}/24",)),)
         await world.put(
-            (keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards))
+            (
+                keys.node_status_key(node, "adapters"),
+                NodeAdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards),
+            )
         )
     await world.put(*[(keys.SPEC_NETWORK + spec.id, spec) for spec in discover_networks(world.view).networks])
     roles = {network.name: network.role for network in list_networks(world).networks}
@@ -208,8 +211,8 @@ async def test_warning_about_a_single_network_ends_when_a_second_one_is_found(tm
                     AdapterStatus(name=f"eth{card}", addresses=(f"127.0.{card}.{node}/24",))
                     for card in range(1, count + 1)
                 )
-                status = AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards)
-                await world.put((keys.status(node, "adapters"), status))
+                status = NodeAdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards)
+                await world.put((keys.node_status_key(node, "adapters"), status))
             await world.put(*((keys.SPEC_NETWORK + spec.id, spec) for spec in discover_networks(world.view).networks))
             reported += [
                 problem.remedy for problem in cluster_status(world).problems if problem.code == "network_single"

@@ -26,8 +26,13 @@ from quorate.model import keys
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTERED_TYPES, RegisteredType, version_of
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.registered_type import (
+    MAX_REGISTERED_TYPES,
+    MAX_TYPE_CODE_BYTES,
+    RegisteredType,
+    code_digest,
+)
+from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask, write_type_files
@@ -56,12 +61,12 @@ def unregister(name: str = "own") -> Command:
 async def prepare(world: NodeInMemory) -> None:
     """Let only node 1 be up."""
     for node in (2, 3):
-        await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+        await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
 
 
 async def put_type(world: NodeInMemory, code: str = CODE, name: str = "own") -> None:
     """Store a type without the process that loads it."""
-    await world.put((keys.SPEC_TYPE + name, RegisteredType(name=name, code=code)))
+    await world.put((keys.SPEC_RESOURCE_TYPE + name, RegisteredType(name=name, code=code)))
 
 
 async def put_resource(world: NodeInMemory, **fields: Any) -> None:
@@ -104,12 +109,12 @@ async def test_type_that_is_registered_once_reaches_a_node_that_was_down(
     (second / "var/lib/quorate").mkdir(parents=True)
     monkeypatch.setenv("QUORATE_ROOT", str(second))
     cluster.types = InstalledTypes()
-    await cluster.put((keys.member(2), MemberRecord(node=2, state="up", incarnation="2.b")))
+    await cluster.put((keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.b")))
     assert until_type_distributed("own")(cluster.view) == "pending"
     await let_node_follow(cluster, second, node=2)
-    versions = {"own": version_of(CODE.encode())}
+    versions = {"own": code_digest(CODE.encode())}
     assert [cluster.view.types[node].record for node in (1, 2)] == [
-        TypesStatus(versions=versions, received=versions)
+        ResourceTypesStatus(versions=versions, received=versions)
     ] * 2
     assert list_types(cluster.view, cluster.types, "own").registered == versions
 
@@ -151,7 +156,7 @@ async def test_type_is_removed_only_without_resources_and_other_files_stay(
         ("own", "import os; os._exit(0)", "type_code_unusable"),
         ("../own", CODE, "type_name_form"),
         ("Redis", CODE, "type_built_in"),
-        ("own", CODE + "#" * MAX_CODE_BYTES, "type_code_too_large"),
+        ("own", CODE + "#" * MAX_TYPE_CODE_BYTES, "type_code_too_large"),
     ],
     ids=["syntax", "exit", "path", "built in", "size"],
 )
@@ -234,8 +239,8 @@ def test_file_is_written_only_for_new_code_and_stays_if_its_record_is_damaged(tm
 def test_history_shows_versions_but_no_code_and_reverts_a_replacement(line: CommandLine, tmp_path: Path) -> None:
     line.do(prepare(line.world))
     line.do(put_type(line.world))
-    old, new = version_of(CODE.encode()), version_of(NEWER.encode())
-    line.do(line.world.put((keys.status(1, "types"), TypesStatus(received={"own": new}))))
+    old, new = code_digest(CODE.encode()), code_digest(NEWER.encode())
+    line.do(line.world.put((keys.node_status_key(1, "types"), ResourceTypesStatus(received={"own": new}))))
     (tmp_path / "own.py").write_text(NEWER)
     assert line.run("resource", "type", "register", str(tmp_path / "own.py")) == "own: registered\n"
     newest = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]

@@ -19,7 +19,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.membership import JoinRequest, MemberRecord
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Refused
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.schema.tokens import TokenRequest
@@ -40,8 +40,8 @@ async def refused(world: NodeInMemory) -> list[str]:
 
 
 async def install(world: NodeInMemory, node: int, release: int) -> None:
-    software = Software(version=f"0.{release}.0", release=release, lowest_release=3)
-    await world.put((keys.status(node, "software"), software))
+    software = SoftwareInfo(version=f"0.{release}.0", release=release, lowest_release=3)
+    await world.put((keys.node_status_key(node, "software"), software))
 
 
 @pytest.mark.conformance("UP-02", "UP-03")
@@ -51,9 +51,9 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
     assert await refused(world) == ["node.node2", "node.node3"]
     await install(world, 2, 4)
     await install(world, 3, 4)
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert await refused(world) == ["node.node3"]
-    await world.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.b")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.b")))
     with pytest.raises(DryRunResult) as seen:
         await upgrade(world, preview=True)
     assert isinstance(seen.value.result, ChangeResult)
@@ -70,15 +70,18 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
 
 
 async def test_status_names_a_node_that_does_not_run_the_installed_version_yet(world: NodeInMemory) -> None:
-    await world.put((keys.status(2, "software"), Software(version="0.1", installed_version="0.2")))
+    await world.put((keys.node_status_key(2, "software"), SoftwareInfo(version="0.1", installed_version="0.2")))
     (found,) = (one for one in cluster_status(world).problems if one.code == "node_runs_former_version")
     assert found.remedy == "use 0.2, while all groups keep running: quorate node upgrade node2 --wait"
 
 
 async def test_status_names_a_node_that_is_not_admitted_because_of_its_software(world: NodeInMemory) -> None:
     await world.put(
-        (keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")),
-        (keys.join(3), JoinRequest(node=3, incarnation="3.b", software=Software(release=5, lowest_release=4))),
+        (keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")),
+        (
+            keys.join_request_key(3),
+            JoinRequest(node=3, incarnation="3.b", software=SoftwareInfo(release=5, lowest_release=4)),
+        ),
     )
     reported = {problem.code: problem.what for problem in cluster_status(world).problems}
     assert "node3 is not admitted: release 5" in reported["software_incompatible"]
@@ -86,11 +89,11 @@ async def test_status_names_a_node_that_is_not_admitted_because_of_its_software(
 
 @pytest.mark.conformance("CF-03")
 async def test_node_is_shown_as_joining_from_its_request_until_its_admission(world: NodeInMemory) -> None:
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert show_node(world, "node3").state == "down"
-    await world.put((keys.join(3), JoinRequest(node=3, incarnation="3.b")))
+    await world.put((keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b")))
     assert show_node(world, "node3").state == "joining"
-    await world.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.b")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.b")))
     assert show_node(world, "node3").state == "up"
 
 

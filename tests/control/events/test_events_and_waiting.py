@@ -21,7 +21,7 @@ from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord, NodeFailures
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord, NodeFailureHistory
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.properties import PropertyValue
@@ -49,7 +49,7 @@ def newest_events(world: NodeInMemory, count: int) -> list[tuple[str, str]]:
 
 async def test_events_describe_a_failover_in_sentences_with_reasons(world: NodeInMemory) -> None:
     await web(world)
-    await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
     await world.put((keys.COORDINATOR, CoordinatorRecord(node=2, epoch=2)))
     reasons = (Reason(code="owner_lost", node=1, detail="lease_over"), Reason(code="fewest_groups", node=2, detail="0"))
     await world.assign("web", 2, number=2, cause="node_lost", reasons=reasons, former=1)
@@ -84,8 +84,8 @@ async def test_drain_pause_and_resume_of_a_node_are_reported_as_events(world: No
 async def test_group_sets_fence_devices_and_quorum_settings_are_told(world: NodeInMemory) -> None:
     one, device = GroupSetSpec(id="s1", name="tier"), FenceDevice(name="ipmi", agent="fence_ipmilan")
     records: tuple[tuple[str, Value, Value], ...] = (
-        (f"{keys.SPEC_SET}s1", one, replace(one, startup_delay_s=1)),
-        (f"{keys.SPEC_FENCE}ipmi", device, replace(device, level=2)),
+        (f"{keys.SPEC_GROUP_SET}s1", one, replace(one, startup_delay_s=1)),
+        (f"{keys.SPEC_FENCE_DEVICE}ipmi", device, replace(device, level=2)),
         (keys.SPEC_QUORUM, QuorumSpec(votes=1, member="a"), QuorumSpec(votes=1, member="a", dynamic_votes=False)),
     )
     before = len(world.recent_events(99))
@@ -113,7 +113,7 @@ async def test_quarantine_is_told_also_after_the_replica_was_read_again(world: N
         ([], "quarantine_cleared"),
         ([], ""),
     ):
-        await world.put((f"{keys.NODE_FAILURES}2", NodeFailures(failures=tuple(failures))))
+        await world.put((f"{keys.NODE_FAILURES}2", NodeFailureHistory(failures=tuple(failures))))
         found = descriptions.describe(view, None if whole else [f"{keys.NODE_FAILURES}2"])
         assert [event.kind for event in found] == ([expected] if expected else [])
 
@@ -132,7 +132,9 @@ async def collect(bus: EventBus, after: str | None, count: int) -> list[Event]:
 @pytest.mark.conformance("MB-11")
 async def test_membership_change_is_one_event_per_node_and_one_for_the_cluster(world: NodeInMemory) -> None:
     before = len(world.recent_events(1000))
-    down = [(keys.member(n), MemberRecord(node=n, state="down", incarnation=f"{n}.a", proof="ended")) for n in (2, 3)]
+    down = [
+        (keys.member_key(n), MemberRecord(node=n, state="down", incarnation=f"{n}.a", proof="ended")) for n in (2, 3)
+    ]
     await world.put(*down, (keys.COORDINATOR, CoordinatorRecord(node=1, epoch=2)))
     newest_events = world.recent_events(1000)[before:]
     assert [event.kind for event in newest_events] == [

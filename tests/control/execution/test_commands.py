@@ -26,7 +26,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import NodeIntent
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import error
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
@@ -202,7 +202,7 @@ async def test_move_is_refused_with_the_reason_if_the_target_node_is_paused_or_d
     await running(world)
     await run(world, lambda v, o: nodes.pause_node(v, "node2", o))
     assert "node2 is paused" in (await refused(world, move("node2")))["node_cannot_own"]
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert "node3 is down" in (await refused(world, move("node3")))["node_cannot_own"]
     assert "node2 is paused; node3 is down" in (await refused(world, move()))["nowhere_to_go"]
     assert not (await run(world, move("node1"))).changed
@@ -346,7 +346,7 @@ async def test_node_can_be_drained_resumed_and_stopped(world: NodeInMemory) -> N
 async def test_node_restarts_only_if_something_starts_it_again(world: NodeInMemory) -> None:
     found = await refused(world, lambda v, o: nodes.restart_node(v, "node2", o))
     assert "quorate node stop node2 --wait" in found["node_cannot_restart"]
-    await world.put((keys.status(2, "software"), Software(can_restart=True)))
+    await world.put((keys.node_status_key(2, "software"), SoftwareInfo(can_restart=True)))
     await run(world, lambda v, o: nodes.restart_node(v, "node2", o))
     assert world.view.node_intent(2) == NodeIntent(stopping=True, restarting=True, requested_at_s=world.now_s)
     assert not (await run(world, lambda v, o: nodes.restart_node(v, "node2", o))).changed
@@ -360,7 +360,7 @@ async def test_node_restarts_only_if_something_starts_it_again(world: NodeInMemo
 async def test_node_stop_warns_if_the_database_would_lose_its_majority(world: NodeInMemory) -> None:
     stopped = await run(world, lambda v, o: nodes.stop_node(v, "node2", o))
     assert not stopped.warnings
-    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
+    await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     both = await run(world, lambda v, o: nodes.stop_node(v, "node3", o))
     assert [problem.code for problem in both.warnings] == ["no_spare_vote_after_stop"], "node2 gives its vote up, too"
     for node in (2, 3):
@@ -463,7 +463,7 @@ async def test_status_proposes_how_the_cluster_can_survive_one_more_loss(world: 
     assert remedy().startswith("add a node or a witness")
     await world.put((f"{keys.SPEC_NODE}3", third))
     assert remedy() == ""
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert remedy() == "start node3"
 
 

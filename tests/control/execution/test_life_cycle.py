@@ -23,7 +23,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.resources.resource_type import Characteristic, Manifest
+from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
 from quorate.model.resources.workload import ResourceState, group_state
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
@@ -162,7 +162,7 @@ async def test_resource_can_change_its_group_only_if_both_are_on_the_same_active
     assert await refused(world, regroup(world, "c", "mail")) == ["groups_on_different_nodes"]
     await world.assign("mail", 1, number=3)
     await world.report_desired_states("mail")
-    await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="ended")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="ended")))
     assert await refused(world, regroup(world, "c", "mail")) == ["owner_down"]
 
 
@@ -228,7 +228,7 @@ async def test_resource_that_all_nodes_must_delete_cannot_be_deleted_if_a_node_i
         await make_resource(world, name, type=kind)
     await world.report_desired_states("web")
     up = world.view.authority.members[3].record
-    await world.put((keys.member(3), replace(up, state="down")))
+    await world.put((keys.member_key(3), replace(up, state="down")))
     assert await refused(world, lambda v, o: resources.delete_resource(v, "all", o, drop_dependencies=False)) == [
         "host_node_not_available"
     ]
@@ -236,7 +236,7 @@ async def test_resource_that_all_nodes_must_delete_cannot_be_deleted_if_a_node_i
         "host_node_not_available", "host_node_not_available",
     ]  # fmt: skip
     await run(world, lambda v, o: resources.delete_resource(v, "c", o, drop_dependencies=False))
-    await world.put((keys.member(3), up))
+    await world.put((keys.member_key(3), up))
     await run(world, lambda v, o: resources.delete_resource(v, "all", o, drop_dependencies=False))
     await run(world, lambda v, o: groups.delete_group(v, "web", o, with_resources=True))
     assert not world.view.resources
@@ -304,7 +304,7 @@ async def test_copy_of_a_resource_is_refused_with_all_errors_at_once(world: Node
 class _Single:
     """A catalogue with one resource type, which allows only one instance."""
 
-    def __init__(self, world: NodeInMemory, characteristic: Characteristic) -> None:
+    def __init__(self, world: NodeInMemory, characteristic: TypeCharacteristic) -> None:
         plain = world.types.find("generic_application")
         assert plain is not None
         self._manifest = replace(plain, characteristics=characteristic.value)
@@ -329,7 +329,7 @@ class _Single:
 
 @pytest.mark.conformance("RS-04", "RT-22")
 async def test_second_resource_is_refused_if_its_type_allows_only_one_instance(world: NodeInMemory) -> None:
-    async def second(characteristic: Characteristic, group: str) -> list[str]:
+    async def second(characteristic: TypeCharacteristic, group: str) -> list[str]:
         request = NewResource(
             name="second",
             group=group,
@@ -340,11 +340,11 @@ async def test_second_resource_is_refused_if_its_type_allows_only_one_instance(w
         return await refused(world, lambda v, o: resource_writing.create_resource(v, request, replace(o, types=types)))
 
     await make_group(world, "third")
-    assert await second(Characteristic.SINGLE_CLUSTER_INSTANCE, "mail") == ["single_instance"]
-    assert await second(Characteristic.SINGLE_GROUP_INSTANCE, "web") == ["single_instance"]
+    assert await second(TypeCharacteristic.SINGLE_CLUSTER_INSTANCE, "mail") == ["single_instance"]
+    assert await second(TypeCharacteristic.SINGLE_GROUP_INSTANCE, "web") == ["single_instance"]
     await make_resource(world, "box", group="mail")
     await world.report_desired_states("mail")
-    single = _Single(world, Characteristic.SINGLE_GROUP_INSTANCE)
+    single = _Single(world, TypeCharacteristic.SINGLE_GROUP_INSTANCE)
     request = MoveResourceRequest(group="mail")
     assert await refused(
         world, lambda v, o: resource_moves.move_to_group(v, "c", request, replace(o, types=single))

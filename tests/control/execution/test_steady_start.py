@@ -41,7 +41,7 @@ async def comes_online(world: NodeInMemory, at_s: float) -> None:
     group, (site,) = world.group_id("web"), world.view.resources
     states, intent = {site: ResourceStatus(state="online", changed_at_s=at_s)}, world.view.intents[group].revision
     status = GroupStatus(group=group, incarnation="1.a", number=1, intent=intent, resources=states)
-    await world.put((keys.status_group(1, group), status))
+    await world.put((keys.group_status_key(1, group), status))
 
 
 @pytest.mark.parametrize("restart_seen", [True, False])

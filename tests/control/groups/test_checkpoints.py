@@ -57,9 +57,9 @@ async def save(world: NodeInMemory, chunks: int = 2) -> list[str]:
             state = CheckpointState(
                 slot="b", chunks=chunks, begun_chunks=chunks, digest="d", size_bytes=chunks, at="then", node=2
             )
-            names = [keys.checkpoint_chunk(resource.record.id, point.id, "b", number) for number in range(chunks)]
+            names = [keys.checkpoint_chunk_key(resource.record.id, point.id, "b", number) for number in range(chunks)]
             await world.store.commit((), [Put(name, b"x") for name in names])
-            await world.put((keys.checkpoint(resource.record.id, point.id), state))
+            await world.put((keys.checkpoint_key(resource.record.id, point.id), state))
             made += names
     return made
 
@@ -151,7 +151,7 @@ async def test_checkpoint_list_shows_the_last_save_and_the_status_names_a_failed
     (shown,) = list_checkpoints(world, "SITE").checkpoints
     assert (shown.saved_by, shown.size_bytes, shown.secret, shown.problem) == ("node2", 2, True, "")
     ((resource, own), known), *_ = world.view.checkpoints.items()
-    await world.put((keys.checkpoint(resource, own), replace(known.record, problem="too large")))
+    await world.put((keys.checkpoint_key(resource, own), replace(known.record, problem="too large")))
     (problem,) = [p for p in cluster_status(world).problems if p.code == "checkpoint_not_saved"]
     assert "/srv/site/state of resource site is not saved: too large" in problem.what
 
@@ -171,7 +171,7 @@ async def test_restore_brings_back_checkpoints_with_their_saved_content(world: N
     assert len(snapshot.items) == len(names)
     for (resource, own), known in world.view.checkpoints.items():
         for number in range(known.record.chunks):
-            assert snapshot.get(keys.checkpoint_chunk(resource, own, known.record.slot, number)) is not None
+            assert snapshot.get(keys.checkpoint_chunk_key(resource, own, known.record.slot, number)) is not None
     again = await restore(world, RestoreRequest(archive=archive, force=True), "ann", "")
     assert again.items == ()
 

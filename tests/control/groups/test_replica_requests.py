@@ -22,7 +22,7 @@ from quorate.model.problems import Refused
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.schema.groups import ReplicaChoice
 
-DOWN = (keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a"))
+DOWN = (keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a"))
 
 
 def request(node: str, group: str = "db", *, rebuilds: bool = False) -> Command:

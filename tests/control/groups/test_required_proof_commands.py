@@ -65,7 +65,7 @@ async def refused(world: NodeInMemory, command: Command) -> set[str]:
 
 
 async def lose(world: NodeInMemory) -> None:
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")))
 
 
 def problems(world: NodeInMemory) -> set[str]:

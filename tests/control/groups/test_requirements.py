@@ -15,9 +15,9 @@ from quorate.control.groups.resource_definition import change_resource
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.model import keys
 from quorate.model.problems import Refused
-from quorate.model.resources.properties import PropertyDefinition, PropertyKind, TakesEffect
+from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest, RequiredDependency, ResourceClass, Timeouts
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.service.host_connection import open_message
 from quorate.schema.resources import ResourceChange
 
@@ -43,7 +43,7 @@ NAME = manifest(
             kind=PropertyKind.STRING,
             words="its name",
             required=True,
-            takes_effect=TakesEffect.NEXT_ONLINE,
+            takes_effect=ApplyTime.NEXT_ONLINE,
         ),
     ),
 )
@@ -159,7 +159,7 @@ async def test_group_can_come_online_if_only_another_node_has_a_resource_type(wo
     await make(world, "d", "disk")
     del types.known["disk"]
     assert await online(world) == ["type_not_installed resource.d.type"]
-    await world.put((keys.status(2, "types"), TypesStatus(versions={"disk": "1"})))
+    await world.put((keys.node_status_key(2, "types"), ResourceTypesStatus(versions={"disk": "1"})))
     assert await online(world) == []
 
 
@@ -177,7 +177,7 @@ async def test_new_resource_with_a_unit_names_machines_that_can_start_the_unit_a
     world: NodeInMemory,
 ) -> None:
     everywhere = await make_resource(world, "first", type="systemd:clock")
-    await world.delete(keys.member(3))
+    await world.delete(keys.member_key(3))
     warned = await make_resource(world, "second", type="systemd:web")
     assert everywhere.warnings == ()
     assert [(problem.code, problem.what.split()[0]) for problem in warned.warnings] == [

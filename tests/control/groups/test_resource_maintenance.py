@@ -62,7 +62,7 @@ async def report_maintenance(world: NodeInMemory) -> None:
         intent=intent.revision,
         clear_failures=intent.record.clear_failures,
     )
-    await world.put((keys.status_group(assignment.owner, group), status))
+    await world.put((keys.group_status_key(assignment.owner, group), status))
 
 
 def warned(world: NodeInMemory) -> list[str]:

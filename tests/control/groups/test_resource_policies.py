@@ -27,11 +27,11 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
-from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.probation import check_id_of, digest_of
+from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.probation import health_check_digest, settings_digest
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
-from quorate.model.text.formatting import times
+from quorate.model.text.formatting import format_repeat_count
 from quorate.node.service.host_connection import flags_of
 from quorate.output.views import page_of
 from quorate.schema.groups import MoveRequest
@@ -78,7 +78,7 @@ async def report(world: NodeInMemory, node: int = 1, **statuses: ResourceStatus)
         intent=known.revision,
         clear_failures=known.record.clear_failures,
     )
-    await world.put((keys.status_group(node, group), reported))
+    await world.put((keys.group_status_key(node, group), reported))
 
 
 class Owner:
@@ -109,7 +109,7 @@ class Owner:
                 reported.append("online" if starts else "end")
                 resource = command.spec.id if isinstance(command, BringOnline) else command.resource
                 self.hears(said(resource, "online" if starts else "offline"))
-            await self.world.put((keys.status_group(1, group), status))
+            await self.world.put((keys.group_status_key(1, group), status))
         return reported
 
 
@@ -152,14 +152,14 @@ async def test_status_shows_restarts_and_warns_of_repeated_ones_for_a_while(worl
     for restarts, failed_at_s, warnings in ((1, now_s, 0), (3, now_s, 1), (3, now_s - 3600, 0)):
         await report(world, app=ResourceStatus(state="online", restarts=restarts, failed_at_s=failed_at_s))
         assert len(problems_of_groups(world)) == warnings
-        assert f"app restarted {times(restarts)}" in str(page_of(cluster_status(world)))
+        assert f"app restarted {format_repeat_count(restarts)}" in str(page_of(cluster_status(world)))
 
 
 async def test_failing_check_is_a_warning_if_it_is_new_and_an_outage_if_it_is_proven(world: NodeInMemory) -> None:
     made = await make(world, "app", {"health_check": "http://web/"})
     await run_group(world)
-    check_id = check_id_of(world.view.resources[made.id].record)
-    flags = ResourceFlags(check=CheckResult(check_id=check_id, state="failing", problem="HTTP status 404"))
+    check_id = health_check_digest(world.view.resources[made.id].record)
+    flags = ResourceFlags(check=HealthCheckResult(check_id=check_id, state="failing", problem="HTTP status 404"))
     started = wait.until_group_online(world.group_id("web"))
     await report(world, app=ResourceStatus(state="online", flags=flags))
     (warning,) = await wait_for_new_health_checks(world, made.id, 0.0, until_passed=True)
@@ -346,9 +346,9 @@ async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_igno
         await run(world, command)
     with pytest.raises(Refused):
         await run(world, lambda v, o: groups.start_group(v, "web", o))
-    await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
     assert "locked" not in show_group(world, "web").flags
-    await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.b")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="up", incarnation="1.b")))
     assert "locked" not in show_group(world, "web").flags, "the lock does not return with its node"
 
 
@@ -417,7 +417,7 @@ async def test_probation_ends_after_a_start_on_any_node_and_returns_with_a_new_c
     assert wait.until_group_online(world.group_id("web"))(world.view) == "failed", (
         "nobody takes it, and it is not tried"
     )
-    digest = digest_of(world.view.resources[made.id].record)
+    digest = settings_digest(world.view.resources[made.id].record)
     await world.assign("web", 2, number=2)
     await report(world, 2, app=ResourceStatus(state="online", proven_digests=(digest,)))
     await world.assign("web", 1, number=3)
@@ -486,8 +486,8 @@ async def test_properties_of_replicas_get_a_warning_if_the_type_has_no_replicas(
 async def test_check_whose_user_is_missing_gets_advice_about_the_user(world: NodeInMemory) -> None:
     made = await make(world, "app", {"health_check": "command:/bin/true", "health_check_user": "nobdy"})
     await run_group(world)
-    check_id = check_id_of(world.view.resources[made.id].record)
-    result = CheckResult(check_id=check_id, state="failed", problem="user nobdy: this node has no such user")
+    check_id = health_check_digest(world.view.resources[made.id].record)
+    result = HealthCheckResult(check_id=check_id, state="failed", problem="user nobdy: this node has no such user")
     status = ResourceStatus(state="online")
     await report(world, app=replace(status, flags=replace(status.flags, check=result)))
     (remedy,) = (one.remedy for one in cluster_status(world).problems if one.code == "health_check_never_passed")

@@ -26,7 +26,7 @@ from quorate.model import keys
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import encode, replace
 from quorate.model.problems import Refused
-from quorate.model.resources.probation import digest_of
+from quorate.model.resources.probation import settings_digest
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.threads import in_thread
@@ -88,10 +88,10 @@ async def test_refusal_of_a_wrong_secret_value_does_not_contain_the_value(world:
 
 
 async def test_secret_property_changes_only_if_its_value_differs_and_null_deletes_it(world: NodeInMemory) -> None:
-    before = digest_of(spec(world))
+    before = settings_digest(spec(world))
     assert not (await set_pin(world, ["PIN=hush"])).changed
     assert (await set_pin(world, ["PIN=other"])).changed
-    assert digest_of(spec(world)) != before, "a resource with another password is on probation"
+    assert settings_digest(spec(world)) != before, "a resource with another password is on probation"
     await set_pin(world, None)
     assert spec(world).secrets == {}
 

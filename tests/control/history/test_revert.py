@@ -27,7 +27,14 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import CorruptData, replace
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.history.changes import MAX_PLAIN_BYTES, Edit, HistoryFloor, PastValues, pack, unpack
+from quorate.model.history.changes import (
+    MAX_UNCOMPRESSED_BYTES,
+    ChangeValues,
+    HistoryPrunePoint,
+    KeyEdit,
+    pack_edits,
+    unpack_edits,
+)
 from quorate.model.problems import Refused
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import NewName, PropertyChange
@@ -277,7 +284,7 @@ async def test_revert_of_a_deleted_fence_device_is_refused_as_history_keeps_no_s
     made = await newest(world)
     await run(world, lambda v, o: fencing.delete_device(v, "pdu", o))
     deletion = await newest(world)
-    kept = await world.store.read(prefixes=(keys.PAST, keys.AUDIT))
+    kept = await world.store.read(prefixes=(keys.CHANGE_VALUES, keys.AUDIT))
     assert not any(b"hush" in item.value for item in kept.items)
     assert "passwd" in (await refused(world, deletion))["secret_not_kept"]
     assert not (await revert(world, made)).changed
@@ -285,7 +292,7 @@ async def test_revert_of_a_deleted_fence_device_is_refused_as_history_keeps_no_s
 
 async def test_history_refuses_a_revision_that_it_no_longer_keeps(world: NodeInMemory) -> None:
     await make_group(world)
-    await world.put((keys.HISTORY_FLOOR, HistoryFloor(revision=3)))
+    await world.put((keys.HISTORY_PRUNE_POINT, HistoryPrunePoint(revision=3)))
     assert (await diff_revisions(world, "3", "", "")).objects
     for word, code in (("2", "history_forgotten"), ("99999", "revision_unknown"), ("", "history_start_missing")):
         with pytest.raises(Refused) as caught:
@@ -297,15 +304,17 @@ async def test_history_refuses_a_revision_that_it_no_longer_keeps(world: NodeInM
 
 
 def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
-    edits = tuple(Edit(key=f"spec/resource/{n}", after={"name": f"r{n}", "text": "x" * 100}) for n in range(1000))
-    packed = pack(edits)
+    edits = tuple(KeyEdit(key=f"spec/resource/{n}", after={"name": f"r{n}", "text": "x" * 100}) for n in range(1000))
+    packed = pack_edits(edits)
     assert not packed.edits
-    assert unpack(packed, "it") == edits
-    noise = tuple(Edit(key=f"k{n}", after={"text": json.dumps([hash((n, m)) for m in range(60)])}) for n in range(900))
-    assert pack(noise) == PastValues(left_out=900)
-    bomb = PastValues(packed=zlib.compress(b" " * (MAX_PLAIN_BYTES + 1)))
+    assert unpack_edits(packed, "it") == edits
+    noise = tuple(
+        KeyEdit(key=f"k{n}", after={"text": json.dumps([hash((n, m)) for m in range(60)])}) for n in range(900)
+    )
+    assert pack_edits(noise) == ChangeValues(left_out=900)
+    bomb = ChangeValues(packed=zlib.compress(b" " * (MAX_UNCOMPRESSED_BYTES + 1)))
     with pytest.raises(CorruptData, match="larger than"):
-        unpack(bomb, "past/1")
+        unpack_edits(bomb, "past/1")
 
 
 async def test_revert_restores_a_changed_or_deleted_receiver_of_alerts(world: NodeInMemory) -> None:

@@ -134,12 +134,12 @@ async def test_property_list_names_the_source_of_each_value(world: NodeInMemory)
 
 
 async def test_property_list_contains_every_property_of_every_class(world: NodeInMemory) -> None:
-    from quorate.model.common_properties import CLASSES
+    from quorate.model.common_properties import PROPERTY_SCHEMAS
 
     found = (await asyncio.to_thread(properties_of, world, "", "")).objects
-    assert {one.kind for one in found} == set(CLASSES)
+    assert {one.kind for one in found} == set(PROPERTY_SCHEMAS)
     for one_object in found:
-        defined = CLASSES[one_object.kind]
+        defined = PROPERTY_SCHEMAS[one_object.kind]
         assert [p.name for p in one_object.properties] == [d.name for d in (*defined.settable, *defined.read_only)]
         assert [p.name for p in one_object.properties if p.read_only and p.value is None] == [], one_object.name
     with pytest.raises(Refused) as caught:

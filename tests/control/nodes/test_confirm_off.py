@@ -18,8 +18,8 @@ from quorate.core.authority.step_context import CommitRequest, StepContext, atte
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.cluster.membership import Attestation, MemberRecord, SuspicionRecord
-from quorate.model.cluster.topology import PathsStatus
+from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation, SuspicionRecord
+from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.records import Put
 from quorate.schema.nodes import ConfirmOffRequest
 
@@ -42,7 +42,7 @@ async def refused(world: NodeInMemory, command: Command) -> set[str]:
 
 async def suspect(world: NodeInMemory, node: int = 3, incarnation: str = "3.a") -> None:
     record = MemberRecord(node=node, state="up", incarnation=incarnation, suspicion=SUSPICION)
-    await world.put((keys.member(node), record))
+    await world.put((keys.member_key(node), record))
 
 
 async def test_confirm_off_is_refused_with_all_reasons_if_the_node_is_not_suspected(world: NodeInMemory) -> None:
@@ -57,15 +57,21 @@ async def test_confirm_off_is_refused_with_all_reasons_if_the_node_is_not_suspec
 async def test_confirm_off_is_refused_while_another_node_hears_the_suspected_node(world: NodeInMemory) -> None:
     await suspect(world)
     assert await refused(world, off(heard=frozenset({3}))) == {"node_is_heard"}
-    await world.put((keys.status(2, "paths"), PathsStatus(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
+    await world.put(
+        (keys.node_status_key(2, "paths"), HeartbeatPathsStatus(node=2, incarnation="2.a", heard={"n1": (1, 3)}))
+    )
     assert await refused(world, off(heard=frozenset({2}))) == {"node_is_heard"}
-    await world.put((keys.status(2, "paths"), PathsStatus(node=2, incarnation="2.a", heard={"n1": (1,)})))
+    await world.put(
+        (keys.node_status_key(2, "paths"), HeartbeatPathsStatus(node=2, incarnation="2.a", heard={"n1": (1,)}))
+    )
     assert (await run(world, off(heard=frozenset({2})))).changed
 
 
 async def test_confirm_off_does_not_believe_a_node_that_was_lost_at_the_same_time(world: NodeInMemory) -> None:
     await suspect(world)
-    await world.put((keys.status(2, "paths"), PathsStatus(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
+    await world.put(
+        (keys.node_status_key(2, "paths"), HeartbeatPathsStatus(node=2, incarnation="2.a", heard={"n1": (1, 3)}))
+    )
     assert (await run(world, off())).changed
 
 
@@ -73,7 +79,9 @@ async def test_confirm_off_is_recorded_with_author_time_and_reason(world: NodeIn
     await suspect(world)
     assert (await run(world, off())).changed
     attestation = attestation_of(world.view.authority.members[3].record)
-    assert attestation == Attestation(kind="confirmed", by="ann", at=world.wall_time(), reason="pulled the plug")
+    assert attestation == PowerOffAttestation(
+        kind="confirmed", by="ann", at=world.wall_time(), reason="pulled the plug"
+    )
     shown = show_node(world, "node3")
     assert shown.suspected
     assert shown.attestation == f"confirmed by ann at {world.wall_time()}: pulled the plug"
@@ -114,7 +122,7 @@ async def test_new_suspicion_of_a_node_does_not_count_as_confirmed_off(world: No
 
 
 async def test_confirm_off_changes_nothing_if_the_node_is_down_and_no_group_waits(world: NodeInMemory) -> None:
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")))
     assert not (await run(world, off())).changed
 
 

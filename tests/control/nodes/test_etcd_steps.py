@@ -14,9 +14,9 @@ from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
-from quorate.model.cluster.versions import OWN_SOFTWARE
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.quorum.etcd_versions import EtcdReport
-from quorate.model.quorum.store_member import MemberStatus
+from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.schema.nodes import RebuildRequest
 
 OLD = EtcdReport(installed="3.5.16", running="3.5.16", data="3.5")
@@ -24,7 +24,10 @@ OLD = EtcdReport(installed="3.5.16", running="3.5.16", data="3.5")
 
 async def report(world: NodeInMemory, node: int, etcd: EtcdReport, upgrade: str = "") -> None:
     await world.put(
-        (keys.status(node, "software"), replace(OWN_SOFTWARE, can_restart=True, etcd=etcd, upgrade=upgrade))
+        (
+            keys.node_status_key(node, "software"),
+            replace(LOCAL_SOFTWARE_INFO, can_restart=True, etcd=etcd, upgrade=upgrade),
+        )
     )
 
 
@@ -55,7 +58,9 @@ async def test_status_names_an_unsafe_version_before_a_restart_and_no_command_st
 async def test_machine_that_was_set_back_is_told_its_version_and_not_to_check_its_disk(world: NodeInMemory) -> None:
     await report(world, 1, OLD)
     await report(world, 3, EtcdReport(installed="3.4.23", running="3.4.23", data="3.4"))
-    await world.put((keys.status(3, "store"), MemberStatus(node=3, incarnation="3.a", fails=True, detail="downgrade")))
+    await world.put(
+        (keys.node_status_key(3, "store"), EtcdMemberStatus(node=3, incarnation="3.a", fails=True, detail="downgrade"))
+    )
     found = remedies(world)
     assert found["etcd_step_refused"].endswith("→ install etcd 3.5.26 or a later 3.5 on node3")
     assert "store_member_fails" not in found

@@ -23,7 +23,7 @@ from quorate.model import keys
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import EvictedNode
-from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE
 from quorate.model.problems import Refused
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.cluster import DestroyRequest
@@ -62,13 +62,13 @@ async def test_new_keys_warn_if_the_groups_of_a_node_without_others_may_be_inter
     await make_group(world)
     await world.assign("web", 1)
     assert not (await run(world, start_key_rotation)).warnings
-    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="released")))
+    await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="released")))
     assert not (await run(world, start_key_rotation)).warnings
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released")))
     assert [problem.code for problem in (await run(world, start_key_rotation)).warnings] == [
         "groups_restart_with_new_keys"
     ]
-    await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.a", lease_ms=5000)))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="up", incarnation="1.a", lease_ms=5000)))
     assert not (await run(world, start_key_rotation)).warnings
 
 
@@ -87,7 +87,7 @@ async def test_status_reports_a_waiting_eviction_and_resuming_the_node_cancels_i
 
 async def test_evicted_node_cannot_be_resumed_after_it_has_left_the_cluster(world: NodeInMemory) -> None:
     await run(world, evict())
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released")))
     assert await refused(world, lambda v, o: nodes.resume_node(v, "node3", ResumeRequest(), o)) == {
         "node_leaving_for_good"
     }
@@ -102,7 +102,7 @@ async def test_evicted_node_cannot_be_resumed_after_a_request_to_stop(world: Nod
 
 
 async def test_eviction_is_refused_if_the_database_would_lose_its_majority(world: NodeInMemory) -> None:
-    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
+    await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     assert await refused(world, evict()) == {"store_would_lose_majority"}
     assert await refused(world, evict(force=True)) == {"store_would_lose_majority"}, "no force against arithmetic"
     await run(world, evict("node2"))
@@ -132,8 +132,8 @@ async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.JoinResul
         networks={"a": "127.0.1.9/24", "b": "127.0.2.9/24"},
         certificate_request="",
         version="0.1.0",
-        release=RELEASE,
-        lowest_release=LOWEST_RELEASE,
+        release=PROTOCOL_RELEASE,
+        lowest_release=MIN_COMPATIBLE_RELEASE,
     )
     key = enrolment.token_key(request.secret)
     return await execute_with_snapshot(
@@ -147,7 +147,7 @@ async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.JoinResul
 @pytest.mark.conformance("CF-18")
 async def test_machine_cannot_join_until_the_delay_after_an_eviction_is_over(world: NodeInMemory) -> None:
     evicted_node = EvictedNode(node=9, name="node9", at="08:00", at_s=world.now_s - 20.0)
-    await world.put((f"{keys.EVICTED}9", evicted_node))
+    await world.put((f"{keys.EVICTED_NODE}9", evicted_node))
     with pytest.raises(Refused) as caught:
         await enrol(world)
     (problem,) = caught.value.problems
@@ -184,9 +184,9 @@ async def test_old_name_of_a_renamed_node_can_be_given_to_another_node(world: No
     assert not (await run(world, rename("annex", "annex"))).changed
     assert show_node(world, "ANNEX").number == 3
     await run(world, rename("node2", "node3"))
-    names = (await world.store.read(prefixes=[f"{keys.NAME}node/"])).items
+    names = (await world.store.read(prefixes=[f"{keys.NAME_INDEX}node/"])).items
     assert {item.key: item.value for item in names} == {
-        keys.name("node", "annex"): b"3", keys.name("node", "node3"): b"2",
+        keys.name_index_key("node", "annex"): b"3", keys.name_index_key("node", "node3"): b"2",
     }  # fmt: skip
 
 
@@ -199,7 +199,7 @@ async def test_two_simultaneous_commands_cannot_give_the_same_name_to_two_nodes(
 
 @pytest.mark.conformance("CF-16")
 async def test_cluster_stop_tells_every_active_node_to_stop_in_one_transaction(world: NodeInMemory) -> None:
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     before = world.engine.engine.revision
     await run(world, stop_cluster)
     assert world.engine.engine.revision == before + 1, "one transaction"
@@ -209,7 +209,7 @@ async def test_cluster_stop_tells_every_active_node_to_stop_in_one_transaction(w
 
 async def test_destroying_a_cluster_warns_about_nodes_that_are_down(world: NodeInMemory) -> None:
     assert await refused(world, lambda v, o: destroy_cluster(v, DestroyRequest(), o)) == {"destruction_not_confirmed"}
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     made = await run(world, lambda v, o: destroy_cluster(v, DestroyRequest(force=True), o), "moved out")
     assert ["node3" in problem.what for problem in made.warnings] == [True]
     assert world.view.cluster is not None

@@ -16,12 +16,12 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.cluster.versions import RELEASE, Software
+from quorate.model.cluster.versions import PROTOCOL_RELEASE, SoftwareInfo
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
 from quorate.model.quorum.etcd_versions import EtcdReport
-from quorate.model.quorum.witness_host import WitnessRequest
-from quorate.model.security.shared_keys import KeyRotation, KeyStatus
+from quorate.model.quorum.witness_host import WitnessJoinRequest
+from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress
 from quorate.schema.quorum import QuorumRequest
 from quorate.schema.tokens import TokenRequest
 from quorate.wire.join_token import decode_token
@@ -37,7 +37,7 @@ async def token(world: NodeInMemory, *, witness: bool = True) -> str:
 
 
 async def enrol(
-    world: NodeInMemory, request: WitnessRequest, key_hash: str | None = "hash"
+    world: NodeInMemory, request: WitnessJoinRequest, key_hash: str | None = "hash"
 ) -> witnesses.WitnessEnrollmentResult:
     key = enrolment.token_key(request.secret)
     return await execute_with_snapshot(
@@ -48,18 +48,18 @@ async def enrol(
     )
 
 
-def asked(secret: str, **fields: object) -> WitnessRequest:
+def asked(secret: str, **fields: object) -> WitnessJoinRequest:
     known: dict[str, object] = {
         "name": "third",
         "address": "127.0.1.200",
         "peer_port": 7422,
         "certificate_request": "",
-        "release": RELEASE,
+        "release": PROTOCOL_RELEASE,
     }
-    return WitnessRequest(secret=secret, **{**known, **fields})  # type: ignore[arg-type]
+    return WitnessJoinRequest(secret=secret, **{**known, **fields})  # type: ignore[arg-type]
 
 
-async def refusal(world: NodeInMemory, request: WitnessRequest, key_hash: str | None = "hash") -> list[str]:
+async def refusal(world: NodeInMemory, request: WitnessJoinRequest, key_hash: str | None = "hash") -> list[str]:
     with pytest.raises(Refused) as caught:
         await enrol(world, request, key_hash)
     return [problem.code for problem in caught.value.problems]
@@ -75,7 +75,7 @@ async def test_joining_witness_host_gets_the_list_of_nodes_and_can_ask_again(wor
 
 async def keys_for(world: NodeInMemory, key_hash: str) -> str:
     """Return the name of the witness that gets the present keys."""
-    reached = KeyStatus(number=1, step="done")
+    reached = KeyRotationProgress(number=1, step="done")
     change_context = new_change_context(world, "a witness", "")
     return (
         await execute(world, lambda v, o: witnesses.record_witness_key_status(v, key_hash, reached, o), change_context)
@@ -88,7 +88,7 @@ async def test_previous_witness_host_gets_no_new_keys(world: NodeInMemory) -> No
     await enrol(world, request)
     assert await keys_for(world, "hash") == "third", "the keys that it joined with"
     named = QuorumSpec(model="node_and_disk_majority", kind="witness", path=WHERE, votes=1, member="a1")
-    await world.put((keys.KEY_CHANGE, KeyRotation(number=2)), (keys.SPEC_QUORUM, named))
+    await world.put((keys.KEY_ROTATION, KeyRotation(number=2)), (keys.SPEC_QUORUM, named))
     assert await keys_for(world, "hash") == "third", "it votes"
     leaving = replace(named, model="node_majority")
     await world.put((keys.SPEC_QUORUM, leaving))
@@ -115,7 +115,7 @@ async def test_witness_join_is_refused_with_all_errors_at_once(world: NodeInMemo
 
 
 async def test_witness_with_an_etcd_that_cannot_read_the_data_is_refused(world: NodeInMemory) -> None:
-    await world.put((keys.status(1, "software"), Software(etcd=EtcdReport(data="3.5"))))
+    await world.put((keys.node_status_key(1, "software"), SoftwareInfo(etcd=EtcdReport(data="3.5"))))
     assert await refusal(world, asked(await token(world), etcd="3.4.23")) == ["etcd_step_refused"]
 
 
@@ -157,15 +157,19 @@ async def test_quorum_settings_with_an_impossible_witness_are_refused(
 async def test_witness_counts_as_up_while_at_least_one_active_node_reaches_it(world: NodeInMemory) -> None:
     spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=WHERE, votes=1, member="a1")
     incarnations = {node: known.record.incarnation for node, known in world.view.authority.up().items()}
-    unreached = QuorumStatus(
+    unreached = QuorumStorageStatus(
         incarnation=incarnations[1], reached=False, code="witness_unreachable", problem="no answer"
     )
-    hears = QuorumStatus(incarnation=incarnations[2], reached=True, runs=True)
-    await world.put((keys.SPEC_QUORUM, spec), (keys.status(1, "quorum"), unreached), (keys.status(2, "quorum"), hears))
+    hears = QuorumStorageStatus(incarnation=incarnations[2], reached=True, runs=True)
+    await world.put(
+        (keys.SPEC_QUORUM, spec),
+        (keys.node_status_key(1, "quorum"), unreached),
+        (keys.node_status_key(2, "quorum"), hears),
+    )
     shown = show_quorum(world)
     assert (shown.type, shown.holder) == (2, "")
     assert next(voter for voter in shown.voters if voter.kind == "witness").up
-    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation=incarnations[2])))
+    await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation=incarnations[2])))
     assert not next(voter for voter in show_quorum(world).voters if voter.kind == "witness").up
 
 

@@ -26,7 +26,7 @@ async def refused(world: NodeInMemory, name: str, **properties: PropertyValue) -
 
 
 async def down(world: NodeInMemory, node: int) -> None:
-    await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+    await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
 
 
 async def test_all_errors_in_node_properties_are_reported_at_once(world: NodeInMemory) -> None:

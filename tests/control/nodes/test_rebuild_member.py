@@ -15,16 +15,16 @@ from quorate.core.quorum.member_health import port_in_use_message
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.cluster.topology import PathsStatus
+from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
-from quorate.model.quorum.store_member import FullDisk, MemberStatus
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
+from quorate.model.quorum.store_member import EtcdMemberStatus, NearlyFullDisk
 from quorate.schema.nodes import RebuildRequest
 
 
 async def report_member(world: NodeInMemory, node: int, **fields: object) -> None:
-    status = MemberStatus(node=node, incarnation=f"{node}.a", **fields)  # type: ignore[arg-type]
-    await world.put((keys.status(node, "store"), status))
+    status = EtcdMemberStatus(node=node, incarnation=f"{node}.a", **fields)  # type: ignore[arg-type]
+    await world.put((keys.node_status_key(node, "store"), status))
 
 
 async def ask(world: NodeInMemory, name: str = "node3", *, force: bool = False) -> None:
@@ -49,7 +49,7 @@ async def test_status_names_a_failing_database_member_and_counts_its_vote_as_los
     (reported,) = [problem for problem in status.problems if problem.code == "store_member_fails"]
     assert "walpb: crc mismatch" in reported.what
     assert "rebuild-member node3" in reported.remedy
-    await world.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.b")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.b")))
     assert cluster_status(world).store.further_losses == 1, "what a former life said does not count (rule 14)"
 
 
@@ -77,9 +77,11 @@ async def test_status_names_the_program_that_uses_the_port_of_a_database_member(
 async def test_member_is_not_rebuilt_while_two_machines_claim_to_be_its_node(world: NodeInMemory) -> None:
     """The copy could get the new member, and the original would have none."""
     await report_member(world, 3, fails=True)
-    await world.put((keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", duplicate_nodes=(3,))))
+    await world.put(
+        (keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a", duplicate_nodes=(3,)))
+    )
     assert await refused(world) == await refused(world, force=True) == {"node_claimed_twice"}
-    await world.put((keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a")))
+    await world.put((keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a")))
     await ask(world)
 
 
@@ -98,7 +100,7 @@ async def test_status_warns_about_a_slow_disk_and_still_counts_the_vote_of_its_n
 
 
 async def test_status_names_a_nearly_full_disk_also_if_the_member_has_failed(world: NodeInMemory) -> None:
-    await report_member(world, 2, fails=True, full_disks=(FullDisk(folder="/var/lib/quorate", percent=97),))
+    await report_member(world, 2, fails=True, full_disks=(NearlyFullDisk(directory="/var/lib/quorate", percent=97),))
     (reported,) = [problem for problem in cluster_status(world).problems if problem.code == "disk_nearly_full"]
     assert reported.what == "the disk of /var/lib/quorate on node2 has used 97 % of its space"
 
@@ -125,7 +127,7 @@ async def test_rebuild_is_refused_if_the_other_members_cannot_supply_the_data(wo
     await report_member(world, 2, fails=True)
     assert await refused(world) == {"others_too_few"}
     await report_member(world, 2)
-    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
+    await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     assert await refused(world, force=True) == {"others_too_few"}
     assert await refused(world, "node2") == {"node_must_be_up"}
     await world.put((f"{keys.SPEC_NODE}1", replace(node_spec(1), votes=0)))
@@ -136,10 +138,10 @@ async def test_rebuild_in_a_cluster_of_two_nodes_needs_both_members_or_the_witne
     async with faces_world(tmp_path, nodes=2) as two:
         assert not _problems(two.view, two.view.nodes[2].record, force=True), "both members can remove one of them"
         light = QuorumSpec(model="light_witness", kind="share", path="/mnt/w")
-        reported = QuorumStatus(incarnation="1.a", reached=True, record_opened=True)
-        await two.put((keys.SPEC_QUORUM, light), (keys.status(1, "quorum"), replace(reported, seen_holder=2)))
+        reported = QuorumStorageStatus(incarnation="1.a", reached=True, record_opened=True)
+        await two.put((keys.SPEC_QUORUM, light), (keys.node_status_key(1, "quorum"), replace(reported, seen_holder=2)))
         assert await refused(two, "node2", force=True) == {"others_too_few"}, "the record names node2"
-        await two.put((keys.status(1, "quorum"), reported))
+        await two.put((keys.node_status_key(1, "quorum"), reported))
         assert await refused(two, "node2") == {"member_serves"}
         await ask(two, "node2", force=True)
         assert two.view.node_intent(2).rebuild

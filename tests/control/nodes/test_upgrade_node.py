@@ -17,7 +17,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.schema.nodes import ResumeRequest
 
 
@@ -26,8 +26,8 @@ async def ask(world: NodeInMemory, name: str) -> None:
 
 
 async def report(world: NodeInMemory, node: int, problem: str = "") -> None:
-    done = Software(upgrade=pending_upgrade(world.view, node), upgrade_problem=problem)
-    await world.put((keys.status(node, "software"), done))
+    done = SoftwareInfo(upgrade=pending_upgrade(world.view, node), upgrade_problem=problem)
+    await world.put((keys.node_status_key(node, "software"), done))
 
 
 async def test_nodes_are_upgraded_one_after_the_other_in_the_order_of_the_requests(world: NodeInMemory) -> None:
@@ -66,10 +66,10 @@ async def test_request_is_decided_again_if_another_one_came_between(world: NodeI
 async def test_node_that_starts_anew_has_no_open_upgrade_and_delays_no_other_node(world: NodeInMemory) -> None:
     await ask(world, "node1")
     await ask(world, "node2")
-    await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a")))
     assert next_node_to_upgrade(world.view) == 2
     assert until_node_upgraded(1)(world.view) == "failed"
-    await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.b")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="up", incarnation="1.b")))
     assert next_node_to_upgrade(world.view) == 2
 
 
@@ -92,5 +92,5 @@ async def test_resuming_a_node_does_not_cancel_its_upgrade(world: NodeInMemory) 
 
 @pytest.mark.parametrize(("name", "code"), [("node3", "node_must_be_up"), ("nobody", "name_unknown")])
 async def test_only_a_node_that_is_up_can_be_upgraded(world: NodeInMemory, name: str, code: str) -> None:
-    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert [problem.code for problem in await problems_of(world, ask(world, name))] == [code]

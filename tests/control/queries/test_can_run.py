@@ -82,7 +82,7 @@ async def test_check_that_fails_on_all_nodes_is_said_with_not(world: NodeInMemor
 
 
 async def test_only_possible_owners_that_are_up_are_asked_and_never_get_secrets(world: NodeInMemory) -> None:
-    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
+    await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     secret: dict[str, PropertyValue] = {**PROGRAM.properties, "secret_environment": ["PASSWORD=x"]}
     question, asked = build_preflight_request(world, CanRunRequest(type=PROGRAM.type, properties=secret))
     assert [node.name for node in asked] == ["node1", "node3"]

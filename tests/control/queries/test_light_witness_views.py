@@ -20,8 +20,8 @@ from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
-from quorate.model.quorum.light_witness import BOTH, CLOSED
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
+from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
 from quorate.schema.quorum import QuorumRequest
 
 SPEC = QuorumSpec(model="light_witness", kind="share", path="/mnt/witness", profile="fast")
@@ -41,14 +41,14 @@ async def three(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 
 def status(
-    node: int, seen_holder: int = BOTH, *, record_opened: bool = True, **fields: object
-) -> tuple[str, QuorumStatus]:
-    told = QuorumStatus(incarnation=f"{node}.a", seen_holder=seen_holder, record_opened=record_opened, **fields)  # type: ignore[arg-type]
-    return keys.status(node, "quorum"), told
+    node: int, seen_holder: int = HOLDER_EITHER_NODE, *, record_opened: bool = True, **fields: object
+) -> tuple[str, QuorumStorageStatus]:
+    told = QuorumStorageStatus(incarnation=f"{node}.a", seen_holder=seen_holder, record_opened=record_opened, **fields)  # type: ignore[arg-type]
+    return keys.node_status_key(node, "quorum"), told
 
 
 async def down(world: NodeInMemory, node: int) -> None:
-    await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+    await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
 
 
 async def change(world: NodeInMemory, request: QuorumRequest) -> ChangeResult:
@@ -155,6 +155,6 @@ async def test_light_witness_names_the_remaining_node_if_the_other_one_is_stoppi
     await two.put((f"{keys.INTENT_NODE}2", NodeIntent(stopping=True)))
     assert (desired_record_holder(two.view, 1, 2), desired_record_holder(two.view, 2, 1)) == (1, 1)
     await two.put((f"{keys.INTENT_NODE}1", NodeIntent(stopping=True)))
-    assert desired_record_holder(two.view, 1, 2) == BOTH, "where both stop nobody takes the other's vote"
+    assert desired_record_holder(two.view, 1, 2) == HOLDER_EITHER_NODE, "where both stop nobody takes the other's vote"
     await two.put((keys.SPEC_QUORUM, replace(SPEC, model="node_majority")))
-    assert desired_record_holder(two.view, 1, 2) == CLOSED
+    assert desired_record_holder(two.view, 1, 2) == HOLDER_CLOSED

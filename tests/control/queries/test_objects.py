@@ -19,10 +19,10 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.membership.quarantine import quarantine_of, quarantine_threshold
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.membership import JoinRequest, MemberRecord, NodeFailures
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, NodeFailureHistory
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
-from quorate.model.records import Position, WatchEvent
+from quorate.model.records import StorePosition, WatchEvent
 from quorate.schema.nodes import ResumeRequest
 
 WAIT_S = 60.0
@@ -71,9 +71,9 @@ async def test_status_names_a_damaged_record_until_the_record_can_be_read(tmp_pa
     async with faces_world(tmp_path) as world:
         whole, at = (await world.store.read(keys=[key])).get(key), world.view.position.revision
         assert whole is not None
-        world.view.apply(Position(1, at + 1), [WatchEvent(key, b"{", at + 1)])
+        world.view.apply(StorePosition(1, at + 1), [WatchEvent(key, b"{", at + 1)])
         assert damaged(world) == [key]
-        world.view.apply(Position(1, at + 2), [WatchEvent(key, whole.value, at + 2)])
+        world.view.apply(StorePosition(1, at + 2), [WatchEvent(key, whole.value, at + 2)])
         assert damaged(world) == []
 
 
@@ -82,8 +82,8 @@ async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp
         failures = (world.wall_time_s(),) * quarantine_threshold(world.view)
         record = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")
         await world.put(
-            (keys.member(3), record),
-            (f"{keys.NODE_FAILURES}3", NodeFailures(last_counted="3.a", failures=failures)),
+            (keys.member_key(3), record),
+            (f"{keys.NODE_FAILURES}3", NodeFailureHistory(last_counted="3.a", failures=failures)),
         )
         assert (show_node(world, "node3").state, explain_node_view(world, "node3").state) == ("in_quarantine",) * 2
 
@@ -91,16 +91,16 @@ async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp
             return [problem.code for problem in cluster_status(world).problems if problem.where == "node.node3"]
 
         assert told() == ["node_quarantined"]
-        await world.put((keys.member(2), replace(record, node=2, incarnation="2.a")))
+        await world.put((keys.member_key(2), replace(record, node=2, incarnation="2.a")))
         assert told() == ["quarantine_suspended"], "the quorum needs the node"
 
 
 @pytest.mark.conformance("ND-20")
 async def test_clear_quarantine_ends_the_quarantine_of_a_node_at_once(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
-        failures = NodeFailures(last_counted="3.a", failures=(world.now_s,) * quarantine_threshold(world.view))
+        failures = NodeFailureHistory(last_counted="3.a", failures=(world.now_s,) * quarantine_threshold(world.view))
         record = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")
-        await world.put((keys.member(3), record), (f"{keys.NODE_FAILURES}3", failures))
+        await world.put((keys.member_key(3), record), (f"{keys.NODE_FAILURES}3", failures))
         assert quarantine_of(world.view, 3, world.now_s) is not None
         await run(world, lambda v, o: clear_quarantine(v, "node3", o))
         assert quarantine_of(world.view, 3, world.now_s) is None
@@ -115,7 +115,7 @@ async def test_node_shows_since_when_it_is_in_its_state(tmp_path: Path) -> None:
         began_s = world.now_s
         assert shown("node2") == ("up", ""), "an older release wrote the record, without a time"
         up = MemberRecord(node=2, state="up", incarnation="2.a", at_s=began_s)
-        await world.put((keys.member(2), up))
+        await world.put((keys.member_key(2), up))
         assert shown("node2") == ("up", format_rfc3339(began_s))
         world.now_s += 60
         await run(world, lambda view, context: pause_node(view, "node2", context))
@@ -125,7 +125,7 @@ async def test_node_shows_since_when_it_is_in_its_state(tmp_path: Path) -> None:
         assert shown("node2") == ("up", format_rfc3339(began_s)), "since its admission, because it ran all the time"
         again = await run(world, lambda view, context: resume_node(view, "node2", ResumeRequest(), context))
         assert not again.changed
-        await world.put((keys.member(2), replace(up, state="down", proof="lease_over", at_s=began_s + 90)))
+        await world.put((keys.member_key(2), replace(up, state="down", proof="lease_over", at_s=began_s + 90)))
         assert shown("node2") == ("down", format_rfc3339(began_s + 90))
-        await world.put((keys.join(2), JoinRequest(node=2, incarnation="2.b", at_s=began_s + 100)))
+        await world.put((keys.join_request_key(2), JoinRequest(node=2, incarnation="2.b", at_s=began_s + 100)))
         assert shown("node2") == ("joining", format_rfc3339(began_s + 100))

@@ -10,7 +10,7 @@ from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.model import keys
 from quorate.model.cluster.membership import JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
+from quorate.model.cluster.topology import AdapterStatus, HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 
 
 def cluster(
@@ -31,7 +31,7 @@ def cluster(
 
     for node in range(1, len(rows) + 1):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
-        status = PathsStatus(
+        status = HeartbeatPathsStatus(
             node=node,
             incarnation=f"{node}.a",
             heard={"net": row(heard, node)},
@@ -39,10 +39,10 @@ def cluster(
             loses_large_packets={"net": row(large, node)},
             duplicate_nodes=claimed,
         )
-        made.put(keys.status(node, "paths"), status)
+        made.put(keys.node_status_key(node, "paths"), status)
         made.member(node, up=node != joins)
     if joins:
-        made.put(keys.join(joins), JoinRequest(node=joins, incarnation=f"{joins}.b", boot_id="b"))
+        made.put(keys.join_request_key(joins), JoinRequest(node=joins, incarnation=f"{joins}.b", boot_id="b"))
     made.view.blocked_pairs = BlockedPairTimers().update(made.view, 0.0, timeout_s=0.0)
     assert not any(
         one.code.startswith("heartbeats_blocked") for one in heartbeat_path_problems(made.view, is_outdated=True)
@@ -60,9 +60,9 @@ def test_status_reports_no_path_problem_if_all_nodes_hear_each_other() -> None:
 
 def test_node_that_was_just_stopped_does_not_count_as_running() -> None:
     made = cluster("23 13 12")
-    made.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released"))
+    made.put(keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released"))
     assert steps_to_bring_node_up(made.view, 3, 0.0) == ("start node n3 on its machine: systemctl start quorate",)
-    made.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", heard={"net": (2, 3)}))
+    made.put(keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a", heard={"net": (2, 3)}))
     assert "has not asked to be admitted" in steps_to_bring_node_up(made.view, 3, 0.0)[0], "it was started again"
 
 
@@ -70,7 +70,7 @@ def test_lost_node_of_a_large_cluster_does_not_count_as_running_while_the_report
     made = cluster(" ".join(["12345678"] * 8))
     made.member(8, up=False)
     assert steps_to_bring_node_up(made.view, 8, 0.0) == ("start node n8 on its machine: systemctl start quorate",)
-    made.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", heard={"net": (2, 8)}))
+    made.put(keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a", heard={"net": (2, 8)}))
     assert "has not asked to be admitted" in steps_to_bring_node_up(made.view, 8, 0.0)[0]
 
 
@@ -124,7 +124,7 @@ def test_silence_between_nodes_is_reported_only_if_it_lasts() -> None:
     made.view.blocked_pairs = silence.update(made.view, 13.0, timeout_s=3.0)
     assert admission_blocked_problem(made.view, 3) is not None
     made.member(3, incarnation_id="b")
-    made.put(keys.status(3, "paths"), PathsStatus(node=3, incarnation="3.b", heard={"net": (1, 2)}))
+    made.put(keys.node_status_key(3, "paths"), HeartbeatPathsStatus(node=3, incarnation="3.b", heard={"net": (1, 2)}))
     made.view.blocked_pairs = silence.update(made.view, 14.0, timeout_s=3.0)
     assert problem_texts(made) == [], "its present life has just begun"
 
@@ -164,7 +164,7 @@ def test_no_blocked_port_is_reported_for_a_failed_node_that_still_counts_as_up()
     made = cluster("2 1 12")
     assert len(problem_texts(made)) == 2
     suspicion = SuspicionRecord(id="m", author=1, epoch=1)
-    made.put(keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=suspicion))
+    made.put(keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=suspicion))
     made.view.authority.expulsions_left = 0
     assert problem_texts(made) == []
 
@@ -172,7 +172,7 @@ def test_no_blocked_port_is_reported_for_a_failed_node_that_still_counts_as_up()
 def test_status_names_rp_filter_if_a_node_has_several_cluster_networks() -> None:
     made = cluster("2 1")
     card = AdapterStatus(name="eth0", addresses=("10.77.1.2/24",), strict_source_check=True)
-    made.put(keys.status(2, "adapters"), AdaptersStatus(node=2, incarnation="2.a", adapters=(card,)))
+    made.put(keys.node_status_key(2, "adapters"), NodeAdaptersStatus(node=2, incarnation="2.a", adapters=(card,)))
     assert problem_texts(made) == []
     made.put(keys.SPEC_NETWORK + "second", NetworkSpec(id="second", name="b", prefixes=("10.77.2.0/24",)))
     made.put(f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="n2", addresses={"a": "10.77.1.2", "b": "10.77.2.2"}))

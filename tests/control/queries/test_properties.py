@@ -19,7 +19,13 @@ from quorate.control.nodes import properties as node_properties
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.model import keys
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.common_properties import CLASSES, GROUP, RESOURCE, find_common, values_of
+from quorate.model.common_properties import (
+    GROUP_SCHEMA,
+    PROPERTY_SCHEMAS,
+    RESOURCE_SCHEMA,
+    find_common_property,
+    to_property_values,
+)
 from quorate.model.common_properties.unsupported import unsupported_reason
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyKind, PropertyValue
@@ -125,10 +131,10 @@ SETTABLE = ("cluster", "node", "group", "resource", "network", "set", "interface
 @pytest.mark.conformance("PP-01")
 @pytest.mark.parametrize("kind", REFERENCE)
 def test_every_wsfc_property_exists_with_its_default_or_has_a_reason_why_not(kind: str) -> None:
-    defined = CLASSES[kind]
+    defined = PROPERTY_SCHEMAS[kind]
     for entry in REFERENCE[kind].split():
         name, _, default = entry.partition("=")
-        found = find_common((*defined.settable, *defined.read_only), name)
+        found = find_common_property((*defined.settable, *defined.read_only), name)
         assert (found is not None) != bool(unsupported_reason(kind, name)), name
         if default:
             assert found is not None
@@ -138,10 +144,10 @@ def test_every_wsfc_property_exists_with_its_default_or_has_a_reason_why_not(kin
 @pytest.mark.conformance("PP-01")
 async def test_new_group_and_new_resource_have_the_default_properties(world: NodeInMemory) -> None:
     group, resource = show_group(world, "web"), show_resource(world, "site")
-    assert group.properties == {d.name: d.default for d in GROUP.settable}
+    assert group.properties == {d.name: d.default for d in GROUP_SCHEMA.settable}
     manifest = world.types.find("generic_application")
     assert manifest is not None
-    for definition in RESOURCE.settable:
+    for definition in RESOURCE_SCHEMA.settable:
         wanted = definition.default
         if wanted is None:
             of_type: dict[str, PropertyValue] = {"stop_failure_action": "end", "separate_monitor": False}
@@ -153,7 +159,9 @@ async def test_new_group_and_new_resource_have_the_default_properties(world: Nod
 @pytest.mark.conformance("PP-02")
 @pytest.mark.parametrize("kind", [kind for kind in SETTABLE if kind != "interface"])  # it has no number
 async def test_every_number_outside_its_range_is_refused(world: NodeInMemory, kind: str) -> None:
-    numbers = [one for one in CLASSES[kind].settable if one.kind in {PropertyKind.INTEGER, PropertyKind.NUMBER}]
+    numbers = [
+        one for one in PROPERTY_SCHEMAS[kind].settable if one.kind in {PropertyKind.INTEGER, PropertyKind.NUMBER}
+    ]
     assert numbers
     for definition in numbers:
         assert definition.minimum is not None, definition.name
@@ -174,7 +182,7 @@ async def test_priority_of_a_group_is_between_0_and_4999(world: NodeInMemory) ->
 @pytest.mark.conformance("PP-03")
 @pytest.mark.parametrize("kind", SETTABLE)
 async def test_read_only_property_cannot_be_set_under_any_of_its_names(world: NodeInMemory, kind: str) -> None:
-    for definition in CLASSES[kind].read_only:
+    for definition in PROPERTY_SCHEMAS[kind].read_only:
         for name in {definition.name, definition.reference_alias} - {""}:
             assert "property_read_only" in await refused(world, kind, {name: "x"}), name
 
@@ -194,7 +202,7 @@ async def test_cleared_property_returns_to_its_default(world: NodeInMemory) -> N
     given: dict[str, PropertyValue] = {"priority": 10, "demand": ["mem=1"], "sticky": False, "PreferredSite": "north"}
     await change(world, "group", given)
     await change(world, "group", dict.fromkeys(given))
-    assert show_group(world, "web").properties == {d.name: d.default for d in GROUP.settable}
+    assert show_group(world, "web").properties == {d.name: d.default for d in GROUP_SCHEMA.settable}
     await change(world, "resource", {"is_alive_poll_interval_ms": 70, "restart_delay_ms": 1})
     await change(world, "resource", {"is_alive_poll_interval_ms": None, "RestartDelay": None})
     common = show_resource(world, "site").common
@@ -209,7 +217,7 @@ async def test_list_property_keeps_its_order_and_quantities_keep_their_names(wor
     spec = world.view.groups[world.group_id("web")].record
     assert spec.anti_affinity_class_names == ("zebra", "ant", "Mole")
     assert spec.demand == {"memory_mib": 2048, "cpu": 2}
-    assert values_of(spec, GROUP.settable)["demand"] == ["cpu=2", "memory_mib=2048"]
+    assert to_property_values(spec, GROUP_SCHEMA.settable)["demand"] == ["cpu=2", "memory_mib=2048"]
     await change(world, "node", {"fault_domain": ["hall", "rack7"], "capacity": ["cpu=8"]})
     assert world.view.nodes[1].record.fault_domain == ("hall", "rack7")
 

@@ -25,7 +25,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.quorum.configuration import ForcedQuorum, QuorumSpec, QuorumStatus
+from quorate.model.quorum.configuration import ForcedQuorum, QuorumSpec, QuorumStorageStatus
 from quorate.schema.quorum import QuorumRequest, QuorumView
 
 PATH = "/srv/quorum"
@@ -43,8 +43,8 @@ async def with_disk(world: NodeInMemory, holder: int = 1, **fields: object) -> N
     spec = QuorumSpec(model="node_and_disk_majority", kind="directory", path=PATH, votes=1, member="a1", **fields)  # type: ignore[arg-type]
     statuses = [
         (
-            keys.status(node, "quorum"),
-            QuorumStatus(
+            keys.node_status_key(node, "quorum"),
+            QuorumStorageStatus(
                 incarnation=f"{node}.a", controls_storage=node == holder, runs=node == holder, seen_holder=holder
             ),
         )
@@ -54,7 +54,7 @@ async def with_disk(world: NodeInMemory, holder: int = 1, **fields: object) -> N
 
 
 async def down(world: NodeInMemory, node: int) -> None:
-    await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+    await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
 
 
 async def change(world: NodeInMemory, request: QuorumRequest, problems: tuple[Problem, ...] = ()) -> ChangeResult:
@@ -146,7 +146,7 @@ async def test_would_hold_reports_if_the_quorum_survives_a_loss_and_changes_noth
 
 async def test_quorum_is_lost_with_the_only_node_that_reaches_the_quorum_storage(two: NodeInMemory) -> None:
     await with_disk(two)
-    await two.put((keys.status(2, "quorum"), QuorumStatus(incarnation="2.a", reached=False)))
+    await two.put((keys.node_status_key(2, "quorum"), QuorumStorageStatus(incarnation="2.a", reached=False)))
     assert check_voter_loss(two, ("node1",)).answer == 1
     assert check_voter_loss(two, ("node2",)).answer == 0
 
@@ -197,7 +197,10 @@ async def test_status_reports_a_delayed_change_of_votes_in_every_quorum_model(tw
 async def test_quorum_view_reports_a_quorum_storage_that_the_nodes_do_not_share(two: NodeInMemory) -> None:
     await change(two, QuorumRequest(model="node_and_disk_majority", directory=PATH))
     statuses = [
-        (keys.status(node, "quorum"), QuorumStatus(incarnation=f"{node}.a", controls_storage=True, seen_holder=node))
+        (
+            keys.node_status_key(node, "quorum"),
+            QuorumStorageStatus(incarnation=f"{node}.a", controls_storage=True, seen_holder=node),
+        )
         for node in (1, 2)
     ]
     await two.put(*statuses)
@@ -292,7 +295,10 @@ async def test_node_stop_warns_of_a_lost_majority_if_the_quorum_resource_does_no
     await with_disk(two)
     assert await warned() == []
     await two.put(
-        (keys.status(1, "quorum"), QuorumStatus(incarnation="1.a", controls_storage=True, runs=False, seen_holder=1))
+        (
+            keys.node_status_key(1, "quorum"),
+            QuorumStorageStatus(incarnation="1.a", controls_storage=True, runs=False, seen_holder=1),
+        )
     )
     await two.put((keys.INTENT_NODE + "2", NodeIntent()))
     assert await warned() == ["stop_ends_all_groups"]
@@ -303,8 +309,10 @@ async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path
     async with faces_world(tmp_path) as world:
         for node in (2, 3):
             lost = MemberRecord(node=node, state="down", incarnation=f"{node}.a", proof="confirmed")
-            await world.put((f"{keys.SPEC_NODE}{node}", replace(node_spec(node), votes=0)), (keys.member(node), lost))
-        await world.put((keys.FORCED, ForcedQuorum(at="now", author="ann", node=1, without=(2, 3))))
+            await world.put(
+                (f"{keys.SPEC_NODE}{node}", replace(node_spec(node), votes=0)), (keys.member_key(node), lost)
+            )
+        await world.put((keys.FORCED_QUORUM, ForcedQuorum(at="now", author="ann", node=1, without=(2, 3))))
 
         def step() -> object:
             up, known = world.view.authority.up(), world.view.nodes.values()
@@ -322,7 +330,7 @@ async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path
         assert step() is None
         await world.delete(f"{keys.SPEC_NODE}2", f"{keys.SPEC_NODE}3")
         assert step() == ClearForcedQuorum()
-        await world.delete(keys.FORCED)
+        await world.delete(keys.FORCED_QUORUM)
         assert "quorum_forced" not in {problem.code for problem in cluster_status(world).problems}
 
 

@@ -42,7 +42,7 @@ async def test_large_lag_is_a_warning_unless_a_stall_or_a_lost_node_explains_it(
     await database.details(2, stall="it is paused")
     assert shown(world) == [("stalled", FAR, "it is paused"), ("complete", Lag(size_bytes=5), "")]
     assert problems(world).keys() == {"replica_stalled"}
-    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
+    await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     assert not problems(world)
 
 

@@ -13,8 +13,14 @@ from quorate.core.authority.step_context import CommitRequest, ResponseOutcome, 
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.base import decode, encode
-from quorate.model.cluster.membership import Attestation, CoordinatorRecord, MemberRecord, MemberState, SuspicionRecord
-from quorate.model.records import Absent, CommitResult, Position, Put, Unchanged
+from quorate.model.cluster.membership import (
+    CoordinatorRecord,
+    MemberRecord,
+    MemberState,
+    PowerOffAttestation,
+    SuspicionRecord,
+)
+from quorate.model.records import CommitResult, KeyAbsent, KeyUnchanged, Put, StorePosition
 
 BOOT = "boot"
 
@@ -43,7 +49,7 @@ class World:
     def member(self, node: int, *, up: bool, suspicion: SuspicionRecord | None = None, boot_id: str = "") -> int:
         state: MemberState = "up" if up else "down"
         record = MemberRecord(node=node, state=state, incarnation=f"{node}.a", suspicion=suspicion, boot_id=boot_id)
-        return self.write(keys.member(node), record)
+        return self.write(keys.member_key(node), record)
 
     def step(self, seconds: float = 0.0) -> list[CommitRequest]:
         self.now += seconds
@@ -68,7 +74,7 @@ class World:
         """Record the suspicion of that node, and report the answer."""
         suspicion = SuspicionRecord(id="1.b.f1", author=1, epoch=3)
         revision = self.member(node, up=True, suspicion=suspicion)
-        outcome = ResponseOutcome(self.now, CommitResult(Position(1, revision), succeeded=True))
+        outcome = ResponseOutcome(self.now, CommitResult(StorePosition(1, revision), succeeded=True))
         self.formation.handle_outcome(purposes.SuspectBeforeForming(f"{node}.a"), outcome, self.now)
 
 
@@ -102,7 +108,10 @@ def test_node_forms_the_cluster_only_when_the_wait_after_its_suspicion_is_over()
     assert world.step(FAST_TIMINGS.declaration_wait_s * 0.99) == []
     (commit,) = world.step(FAST_TIMINGS.declaration_wait_s * 0.02)
     assert commit.purpose == purposes.FormCluster()
-    assert {guard.key for guard in commit.guards} == {keys.COORDINATOR, *(keys.member(node) for node in range(1, 6))}
+    assert {guard.key for guard in commit.guards} == {
+        keys.COORDINATOR,
+        *(keys.member_key(node) for node in range(1, 6)),
+    }
 
 
 @pytest.mark.parametrize(("boot_id", "machine_kept_running"), [(BOOT, True), ("boot before", False)])
@@ -153,7 +162,7 @@ def test_suspicion_stays_when_an_attempt_of_unknown_outcome_is_made_void() -> No
     (write,) = settle.writes
     assert isinstance(write, Put)
     assert decode(write.value, MemberRecord).suspicion is not None
-    assert settle.guards == (Unchanged(keys.member(2), world.revision),)
+    assert settle.guards == (KeyUnchanged(keys.member_key(2), world.revision),)
 
 
 def test_coordinator_that_cleared_the_suspicion_is_suspected_again_after_one_wait() -> None:
@@ -176,13 +185,13 @@ def test_starting_node_does_not_wait_for_a_coordinator_that_was_confirmed_off() 
     world = World(up=(2, 3, 4, 5))
     world.now += FAST_TIMINGS.suspicion_s
     assert world.step() == []  # the others block a majority: it must wait to be admitted
-    said = Attestation(kind="confirmed", by="ann", at="2027-01-15T08:00:00Z")
+    said = PowerOffAttestation(kind="confirmed", by="ann", at="2027-01-15T08:00:00Z")
     revision = world.member(2, up=True, suspicion=SuspicionRecord(id="3.a.1", author=3, epoch=3, attestation=said))
     (form,) = world.step()
-    down = next(write for write in form.writes if isinstance(write, Put) and write.key == keys.member(2))
+    down = next(write for write in form.writes if isinstance(write, Put) and write.key == keys.member_key(2))
     record = decode(down.value, MemberRecord, down.key)
     assert (record.state, record.proof, record.attestation) == ("down", "confirmed", said)
-    assert Unchanged(keys.member(2), revision) in form.guards
+    assert KeyUnchanged(keys.member_key(2), revision) in form.guards
 
 
 def test_node_forms_the_cluster_only_if_an_unseen_coordinator_record_is_absent() -> None:
@@ -194,7 +203,7 @@ def test_node_forms_the_cluster_only_if_an_unseen_coordinator_record_is_absent()
     del world.view.members[2]
     (commit,) = world.step(FAST_TIMINGS.suspicion_s)
     assert commit.purpose == purposes.FormCluster()
-    assert Absent(keys.member(2)) in commit.guards
+    assert KeyAbsent(keys.member_key(2)) in commit.guards
 
 
 def test_forced_node_forms_only_after_a_returned_coordinator_has_given_up() -> None:

@@ -7,7 +7,7 @@ from in_memory.small_views import Cluster
 from quorate.core.explain.group import GroupStateExplanation, explain_group
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason
-from quorate.model.resources.workload import Move, Reason
+from quorate.model.resources.workload import GroupMoveRequest, Reason
 
 START = "start node n3 on its machine: systemctl start quorate"
 
@@ -142,7 +142,7 @@ def test_group_that_was_brought_online_elsewhere_returns_to_its_preferred_owner(
     cluster.resource("disk", possible_owners=(2,))
     cluster.assigned(1)
     cluster.status(states="offline")
-    cluster.intent(persistent_state=True, move=Move(id="m", author="root", starts=True))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", author="root", starts=True))
     assert not cluster.carry_out().no_failback_to
     cluster.status(states="offline", stopped=True)
     cluster.carry_out()

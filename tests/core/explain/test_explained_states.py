@@ -10,7 +10,7 @@ from quorate.core.explain.node import NodeExplanation, explain_node
 from quorate.core.explain.resource import ResourceExplanation, explain_resource
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.cluster.membership import Attestation, MemberRecord, SuspicionRecord
+from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation, SuspicionRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import ResourceFlags, ResourceStatus
@@ -137,9 +137,9 @@ def test_node_that_has_never_been_up_says_so() -> None:
 
 
 def test_node_that_is_down_names_who_has_confirmed_it() -> None:
-    cluster, said = Cluster(), Attestation(kind="confirmed", by="ann", at="12:00", reason="no cable")
+    cluster, said = Cluster(), PowerOffAttestation(kind="confirmed", by="ann", at="12:00", reason="no cable")
     cluster.put(
-        keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="confirmed", attestation=said)
+        keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="confirmed", attestation=said)
     )
     assert of_node(cluster, 2).why_so[1] == "confirmed by ann at 12:00: no cable"
 
@@ -153,7 +153,7 @@ def test_node_that_is_down_names_who_has_confirmed_it() -> None:
 )
 def test_node_tells_a_suspicion_from_an_order_to_leave(must_leave: bool, sentence: str) -> None:
     cluster, suspicion = Cluster(), SuspicionRecord(id="s", author=1, epoch=1, must_leave=must_leave)
-    cluster.put(keys.member(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
+    cluster.put(keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
     assert of_node(cluster, 2).why_so == (sentence,)
 
 

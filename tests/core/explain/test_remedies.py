@@ -11,25 +11,30 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.cluster.membership import JoinRequest, NodeFailures
+from quorate.model.cluster.membership import JoinRequest, NodeFailureHistory
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.cluster.topology import PathsStatus
-from quorate.model.cluster.versions import RELEASE, Software
+from quorate.model.cluster.topology import HeartbeatPathsStatus
+from quorate.model.cluster.versions import PROTOCOL_RELEASE, SoftwareInfo
 from quorate.model.resources.maintenance import Maintenance
 
 START = "start node n3 on its machine: systemctl start quorate"
 
 
-def without_third(*, asks: bool = False, release: int = RELEASE, failures: int = 0, heard: bool = False) -> Cluster:
+def without_third(
+    *, asks: bool = False, release: int = PROTOCOL_RELEASE, failures: int = 0, heard: bool = False
+) -> Cluster:
     """Return three nodes of which the third is not up."""
     cluster = Cluster()
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="x", quarantine_threshold=3))
     cluster.member(3, up=False)
-    cluster.put(keys.NODE_FAILURES + "3", NodeFailures(last_counted="3.a", failures=(1000.0,) * failures))
+    cluster.put(keys.NODE_FAILURES + "3", NodeFailureHistory(last_counted="3.a", failures=(1000.0,) * failures))
     if asks:
-        offered = Software(version="9", release=release, lowest_release=release - 1)
-        cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b", boot_id="b", software=offered))
-    cluster.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", heard={"a": (2, 3) if heard else (2,)}))
+        offered = SoftwareInfo(version="9", release=release, lowest_release=release - 1)
+        cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b", boot_id="b", software=offered))
+    cluster.put(
+        keys.node_status_key(1, "paths"),
+        HeartbeatPathsStatus(node=1, incarnation="1.a", heard={"a": (2, 3) if heard else (2,)}),
+    )
     return cluster
 
 
@@ -73,9 +78,9 @@ def test_version_of_the_other_nodes_is_proposed_for_a_node_with_another_release(
         "install the same version of Quorate on node n3 as on the other nodes",
     )
     assert steps(cluster) == (text,)
-    for node, release in ((1, RELEASE + 1), (2, RELEASE)):
-        cluster.put(keys.status(node, "software"), Software(version=f"0.{release}", release=release))
-    assert steps(cluster) == (f"{text}: 0.{RELEASE}",), "during an upgrade, the older version works with both"
+    for node, release in ((1, PROTOCOL_RELEASE + 1), (2, PROTOCOL_RELEASE)):
+        cluster.put(keys.node_status_key(node, "software"), SoftwareInfo(version=f"0.{release}", release=release))
+    assert steps(cluster) == (f"{text}: 0.{PROTOCOL_RELEASE}",), "during an upgrade, the older version works with both"
 
 
 def test_steps_are_proposed_for_each_node_that_could_take_the_group_after_them() -> None:

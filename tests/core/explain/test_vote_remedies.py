@@ -30,10 +30,10 @@ def voting(*votes: int, up: tuple[int, ...], quorum: QuorumSpec | None = None) -
 def test_start_is_not_proposed_for_a_missing_voter_that_runs() -> None:
     cluster = voting(1, 1, 1, up=(1,))
     assert steps_to_restore_votes(cluster.view, 0.0) == "start nodes n2 and n3"
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b", boot_id="b"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b", boot_id="b"))
     assert steps_to_restore_votes(cluster.view, 0.0) == "start node n2; solve the reported problem of node n3"
     cluster = voting(1, 1, 0, up=(1, 2))
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b", boot_id="b"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b", boot_id="b"))
     assert steps_to_survive_voter_loss(cluster.view, 0.0) == "solve the reported problem of node n3"
 
 

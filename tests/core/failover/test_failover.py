@@ -10,9 +10,9 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import JoinRequest
-from quorate.model.records import Position, WatchEvent
+from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.resources.workload import Move, Reason
+from quorate.model.resources.workload import GroupMoveRequest, Reason
 
 FAILED = Reason(code="resource_failed_for_good", subject="r")
 
@@ -40,7 +40,7 @@ def test_group_that_was_deleted_and_comes_back_gets_a_higher_number() -> None:
     cluster.group(online=False)
     previous = cluster.carry_out()
     cluster.revision += 1
-    cluster.view.apply(Position(1, cluster.revision), [WatchEvent(f"{keys.ASSIGNMENT}g", None, cluster.revision)])
+    cluster.view.apply(StorePosition(1, cluster.revision), [WatchEvent(f"{keys.ASSIGNMENT}g", None, cluster.revision)])
     assert cluster.carry_out().number > previous.number
 
 
@@ -113,7 +113,7 @@ def test_group_of_a_lost_node_keeps_its_owner_if_no_other_node_can_own_it() -> N
 @pytest.mark.conformance("FO-06")
 def test_moved_group_starts_on_the_target_only_after_the_source_has_stopped_it() -> None:
     cluster = owned(1)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     stop = cluster.carry_out()
     assert (stop.owner, stop.phase, stop.to) == (1, "stop", 2)
     assert cluster.decide() is None
@@ -127,7 +127,7 @@ def test_moved_group_starts_on_the_target_only_after_the_source_has_stopped_it()
 def test_stop_report_for_an_older_assignment_does_not_complete_a_move() -> None:
     cluster = owned(1)
     cluster.status(states="offline", stopped=True)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     cluster.carry_out()
     assert cluster.decide() is None
 
@@ -196,7 +196,7 @@ def test_group_with_failover_threshold_0_does_not_fail_over() -> None:
 @pytest.mark.conformance("FO-16")
 def test_moves_do_not_count_as_failovers() -> None:
     cluster = owned(1)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     assert cluster.carry_out().failovers == ()
 
 
@@ -226,7 +226,7 @@ def test_move_to_a_node_that_cannot_take_the_group_is_refused(how: str) -> None:
         cluster.member(2, up=False)
     else:
         cluster.node(2, **{how: True if how != "drain" else "d"})
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     decision = cluster.decide()
     assert decision is not None
     assert (decision.assignment.owner, decision.assignment.number) == (1, 1)
@@ -236,7 +236,7 @@ def test_move_to_a_node_that_cannot_take_the_group_is_refused(how: str) -> None:
 @pytest.mark.conformance("MV-02")
 def test_move_without_a_target_goes_to_the_most_preferred_other_owner() -> None:
     cluster = owned(1, preferred_owners=(1, 3, 2))
-    cluster.intent(persistent_state=True, move=Move(id="m"))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m"))
     assert cluster.carry_out().to == 3
 
 
@@ -311,7 +311,7 @@ def test_group_does_not_fail_back_to_a_node_that_runs_but_is_not_admitted() -> N
     cluster.member(1, up=False)
     cluster.carry_out()
     cluster.status()
-    cluster.put(keys.join(1), JoinRequest(node=1, incarnation="1.b"))
+    cluster.put(keys.join_request_key(1), JoinRequest(node=1, incarnation="1.b"))
     assert cluster.decide() is None
     cluster.member(1, incarnation_id="b")
     assert cluster.decide() is not None
@@ -319,7 +319,7 @@ def test_group_does_not_fail_back_to_a_node_that_runs_but_is_not_admitted() -> N
 
 def test_manually_moved_group_fails_back_only_after_its_preferred_owner_restarts() -> None:
     cluster = owned(1, preferred_owners=(1,), auto_failback_type=1)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     cluster.carry_out()
     cluster.status(states="offline", stopped=True)
     cluster.carry_out()

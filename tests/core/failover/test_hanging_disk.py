@@ -19,7 +19,7 @@ def hang_on_node_2(made: Cluster) -> None:
     now = made.view.assignments["other"].record
     hanging = {"data": ResourceStatus(state="unable_to_stop", flags=ResourceFlags(disk_hangs=True))}
     status = GroupStatus(group="other", incarnation=now.incarnation, number=now.number, resources=hanging)
-    made.put(keys.status_group(2, "other"), status)
+    made.put(keys.group_status_key(2, "other"), status)
 
 
 OBSTACLES: dict[str, Callable[[Cluster], object]] = {
@@ -40,7 +40,7 @@ def test_node_is_not_reset_in_vain(obstacle: str) -> None:
     made = Cluster()
     made.group()
     made.resource("disk", required_proof="watchdog", possible_owners=(2, 3))
-    made.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=5.0))
+    made.put(keys.node_status_key(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=5.0))
     assert may_reset_node(made.view, 3, "g", 0.0)
     OBSTACLES[obstacle](made)
     assert not may_reset_node(made.view, 3, "g", 0.0)

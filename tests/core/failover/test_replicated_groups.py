@@ -43,9 +43,16 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
-from quorate.model.records import CommitResult, Position
-from quorate.model.resources.replication import ALONE, CommitQuorum, DurabilityRecord, Lag, ReplicaDetails
-from quorate.model.resources.workload import GroupIntent, GroupSpec, Move, Reason, ResourceSpec, ResourceState
+from quorate.model.records import CommitResult, StorePosition
+from quorate.model.resources.replication import PRIMARY_ONLY_QUORUM, CommitQuorum, DurabilityRecord, Lag, ReplicaDetails
+from quorate.model.resources.workload import (
+    GroupIntent,
+    GroupMoveRequest,
+    GroupSpec,
+    Reason,
+    ResourceSpec,
+    ResourceState,
+)
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.outputs import ReplicaOrder
 from quorate.node.service.decisions.replicas import REPORT_INTERVAL_S, ReplicaManager
@@ -89,7 +96,7 @@ class ReplicatedCluster(SmallCluster):
             elif isinstance(wanted, CommitRequest) and all(map(self.holds, wanted.guards)):
                 self.commit(wanted.guards, wanted.writes)
                 answered = ResponseOutcome(
-                    self.now, CommitResult(Position(1, self.view.position.revision), succeeded=True)
+                    self.now, CommitResult(StorePosition(1, self.view.position.revision), succeeded=True)
                 )
                 assert isinstance(wanted.purpose, purposes.ReportReplica)
                 group_owner.replicas.on_outcome(wanted.purpose.resource, wanted, answered)
@@ -167,7 +174,7 @@ class ReplicatedCluster(SmallCluster):
 
     def move(self, to: int) -> None:
         """Let a person move the group, and let the nodes do that."""
-        self.put(keys.INTENT_GROUP + "g", replace(self.view.intent("g"), move=Move(id=f"to {to}", to=to)))
+        self.put(keys.INTENT_GROUP + "g", replace(self.view.intent("g"), move=GroupMoveRequest(id=f"to {to}", to=to)))
         self.run()
 
     def disconnect(self, node: int, **state: Any) -> None:
@@ -209,7 +216,9 @@ class ReplicatedCluster(SmallCluster):
 
 
 def any_one_of(primary: int, *members: int) -> DurabilityRecord:
-    return DurabilityRecord(primary=primary, setting=CommitQuorum(members=members, copies=1) if members else ALONE)
+    return DurabilityRecord(
+        primary=primary, setting=CommitQuorum(members=members, copies=1) if members else PRIMARY_ONLY_QUORUM
+    )
 
 
 def test_new_group_creates_data_once_and_copies_them_to_the_other_nodes() -> None:
@@ -455,7 +464,7 @@ def test_group_of_readers_runs_where_a_replica_is_and_leaves_the_primary() -> No
     placed = [cluster.view.assignments[group].record.owner for group in ("g", "readers")]
     assert placed == [1, 2]
 
-    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=Move(id="m", to=2)))
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=GroupMoveRequest(id="m", to=2)))
     cluster.run()
     placed = [cluster.view.assignments[group].record.owner for group in ("g", "readers")]
     assert placed[0] == 2
@@ -584,7 +593,7 @@ def test_primary_that_waits_goes_on_alone_when_the_strict_mode_is_switched_off()
     cluster.run()
     cluster.change(required_standbys=0)
     cluster.run()
-    assert (cluster.in_force, cluster.durability) == (ALONE, (any_one_of(1),))
+    assert (cluster.in_force, cluster.durability) == (PRIMARY_ONLY_QUORUM, (any_one_of(1),))
 
 
 def test_only_member_gets_a_new_copy_in_strict_mode() -> None:
@@ -640,7 +649,7 @@ def test_replica_that_alone_has_every_change_is_primary_only_until_another_one_h
     cluster.down(1)
     cluster.change(never_primary_nodes=("n3",))
     cluster.run()
-    assert (cluster.owner, cluster.view.assignments["g"].record.former) == (2, 3)
+    assert (cluster.owner, cluster.view.assignments["g"].record.previous_owner) == (2, 3)
     assert cluster.replicas[2].position[1] > 5
 
 
@@ -777,7 +786,7 @@ def test_forecast_says_that_a_complete_replica_takes_over() -> None:
     assert [(step.what, step.target) for step in loss.prediction.steps] == [("move", 2), ("start", 2)]
 
     moved = cluster.view.copy_with_writes(
-        [(keys.INTENT_GROUP + "g", encode(GroupIntent(persistent_state=True, move=Move(id="m", to=3))))]
+        [(keys.INTENT_GROUP + "g", encode(GroupIntent(persistent_state=True, move=GroupMoveRequest(id="m", to=3))))]
     )
     steps = predict(cluster.view, moved, time).steps
     assert [(step.what, step.target) for step in steps] == [("move", 3), ("stop", 1), ("start", 3)]
@@ -818,7 +827,7 @@ def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it
     assert cluster.durability == (any_one_of(1, 2, 3), any_one_of(1))
     promotion = replicas.promotion(spec, cluster.incarnation(1))
     assert promotion is not None
-    assert promotion.setting == ALONE
+    assert promotion.setting == PRIMARY_ONLY_QUORUM
 
 
 @pytest.mark.parametrize("late", [1, 2, 3])
@@ -826,7 +835,7 @@ def test_planned_move_waits_a_moment_for_replicas_that_answer_late(late: int) ->
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent = {late}
-    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=Move(id="m", to=2)))
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=GroupMoveRequest(id="m", to=2)))
     cluster.run()
     assert cluster.view.assignments["g"].record.phase == "choose"
     cluster.silent = set()
@@ -838,7 +847,7 @@ def test_planned_move_goes_on_without_a_replica_that_stays_silent() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent = {3}
-    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=Move(id="m", to=2)))
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=GroupMoveRequest(id="m", to=2)))
     cluster.run()
     cluster.now += 1.1
     cluster.run()
@@ -874,7 +883,7 @@ def test_new_group_that_is_started_on_another_node_creates_no_data_on_its_first_
     cluster = ReplicatedCluster()
     cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
     cluster.run()
-    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=Move(id="m", to=2)))
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=GroupMoveRequest(id="m", to=2)))
     cluster._own(1, cluster._group_owners[1])  # the owner sees the request before the coordinator
     cluster.run()
     assert [state.data for state in cluster.replicas.values()] == ["data of 2"] * 3
@@ -959,7 +968,7 @@ def test_primary_does_not_rely_on_a_copy_before_its_node_has_noted_that_it_is_wh
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent.add(3)
-    cluster.put(keys.status_replica(3, "r"), replace(cluster.view.replicas["r"][3].record, complete=False))
+    cluster.put(keys.replica_status_key(3, "r"), replace(cluster.view.replicas["r"][3].record, complete=False))
     cluster.run()
     assert cluster.durability == (any_one_of(1, 2),)
 

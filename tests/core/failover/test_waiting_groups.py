@@ -12,11 +12,18 @@ from quorate.core.failover.failback import is_in_failback_window
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.cluster.membership import FormingRecord, JoinRequest, MemberRecord
+from quorate.model.cluster.membership import ClusterFormationRecord, JoinRequest, MemberRecord
 from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, NodeSpec
-from quorate.model.cluster.topology import PathsStatus
+from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.resources.maintenance import Maintenance
-from quorate.model.resources.workload import CORE_GROUP, GroupStatus, Move, Reason, ResourceFlags, ResourceStatus
+from quorate.model.resources.workload import (
+    CORE_GROUP_ID,
+    GroupMoveRequest,
+    GroupStatus,
+    Reason,
+    ResourceFlags,
+    ResourceStatus,
+)
 
 FAILED = Reason(code="resource_failed_for_good", subject="r")
 
@@ -40,7 +47,7 @@ def codes(reasons: tuple[Reason, ...]) -> list[str]:
 
 
 def formed(cluster: Cluster, at_s: float, *expected_nodes: int) -> None:
-    cluster.put(keys.FORMED, FormingRecord(epoch=1, at_s=at_s, expected_nodes=expected_nodes))
+    cluster.put(keys.CLUSTER_FORMATION, ClusterFormationRecord(epoch=1, at_s=at_s, expected_nodes=expected_nodes))
 
 
 def test_group_waits_for_its_node_after_a_cold_start_and_then_starts_elsewhere() -> None:
@@ -77,8 +84,8 @@ def test_group_does_not_wait_for_a_node_whose_heartbeats_are_blocked() -> None:
     cluster = owned(3)
     formed(cluster, 1000.0, 3)
     cluster.member(3, up=False)
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
-    cluster.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
+    cluster.put(keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a"))
     assert codes(cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).waits) == ["waits_for_node"]
     cluster.view.blocked_pairs = BlockedPairTimers().update(cluster.view, 0.0, timeout_s=0.0)
     assert cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).decisions
@@ -87,7 +94,10 @@ def test_group_does_not_wait_for_a_node_whose_heartbeats_are_blocked() -> None:
 def test_group_waits_only_seconds_for_its_node_if_the_machines_kept_running() -> None:
     """The only remaining node lost the database for a moment, and formed the cluster again beside a lost node."""
     cluster = owned(3, cold_start_setting=1)
-    cluster.put(keys.FORMED, FormingRecord(epoch=1, at_s=1000.0, expected_nodes=(3,), machine_kept_running=True))
+    cluster.put(
+        keys.CLUSTER_FORMATION,
+        ClusterFormationRecord(epoch=1, at_s=1000.0, expected_nodes=(3,), machine_kept_running=True),
+    )
     cluster.member(3, up=False)
     assert cluster.decision_result(wall_s=1001.0).next_check_s == 1010.0
     made = cluster.carry_out(wall_s=1010.0)
@@ -141,15 +151,15 @@ def test_group_stays_offline_if_ignore_persistent_state_on_startup_is_set() -> N
 def test_core_group_is_decided_first_and_starts_although_all_other_groups_stay_offline() -> None:
     cluster = Cluster(2)
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", ignore_persistent_state_on_startup=True))
-    for group, priority in (("a", 4000), (CORE_GROUP, 0)):
+    for group, priority in (("a", 4000), (CORE_GROUP_ID, 0)):
         cluster.group(group, priority=priority)
         cluster.resource(f"{group}-r", group)
         cluster.assigned(2, group)
     formed(cluster, 1000.0)
     cluster.member(2, up=False)
-    batch = decide_batch(cluster.view, ("a", CORE_GROUP), DecisionTime(1001.0), take=lambda *_: True)
+    batch = decide_batch(cluster.view, ("a", CORE_GROUP_ID), DecisionTime(1001.0), take=lambda *_: True)
     found = [(decision.assignment.group, decision.assignment.phase) for decision in batch.decisions]
-    assert found == [(CORE_GROUP, "run"), ("a", "hold")]
+    assert found == [(CORE_GROUP_ID, "run"), ("a", "hold")]
 
 
 @pytest.mark.conformance("PR-02")
@@ -172,20 +182,22 @@ def test_coordinator_records_awaited_nodes_after_forming_but_not_after_a_takeove
     coordinator, me = cluster.view.authority.coordinator, cluster.view.authority.members[1]
     assert coordinator is not None
     cluster.view.authority.coordinator = type(coordinator)(coordinator.record, me.revision)
-    assert build_formation_record(cluster.view, 1, 5.0) == FormingRecord(epoch=1, at_s=5.0, expected_nodes=(3,))
+    assert build_formation_record(cluster.view, 1, 5.0) == ClusterFormationRecord(
+        epoch=1, at_s=5.0, expected_nodes=(3,)
+    )
 
 
 def test_groups_do_not_wait_for_a_node_that_was_stopped_before_the_power_failed() -> None:
     """A node was off for repair, and the power failed: the groups that prefer it started two minutes late."""
     cluster = owned(1)
-    cluster.put(keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="released"))
+    cluster.put(keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="released"))
     coordinator, me = cluster.view.authority.coordinator, cluster.view.authority.members[1]
     assert coordinator is not None
     cluster.view.authority.coordinator = type(coordinator)(coordinator.record, me.revision)
     found = build_formation_record(cluster.view, 1, 5.0)
     assert found is not None
     assert found.expected_nodes == (3,)
-    cluster.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released"))
+    cluster.put(keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released"))
     found = build_formation_record(cluster.view, 1, 5.0)
     assert found is not None
     assert found.expected_nodes == (2, 3), "the whole cluster was stopped"
@@ -348,7 +360,7 @@ def test_drained_group_returns_only_if_its_node_is_told_to_take_groups_back() ->
 @pytest.mark.conformance("MV-05")
 def test_moved_group_returns_if_it_cannot_come_online_on_the_target() -> None:
     cluster = owned(1)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2, return_on_error=True))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2, return_on_error=True))
     cluster.carry_out()
     cluster.status(states="offline", stopped=True)
     assert cluster.carry_out().returns_to == 1
@@ -360,7 +372,7 @@ def test_moved_group_returns_if_it_cannot_come_online_on_the_target() -> None:
 
 def test_failure_after_a_completed_move_is_a_failover_and_not_a_return() -> None:
     cluster = owned(1)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2, return_on_error=True))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2, return_on_error=True))
     cluster.carry_out()
     cluster.status(states="offline", stopped=True)
     cluster.carry_out()
@@ -374,7 +386,7 @@ def test_failure_after_a_completed_move_is_a_failover_and_not_a_return() -> None
 def test_queued_move_waits_until_the_target_can_take_the_group() -> None:
     cluster = owned(1)
     cluster.node(2, paused=True)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2, queue=True))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2, queue=True))
     assert codes(cluster.decision_result().waits) == ["move_queued", "node_paused"]
     cluster.node(2)
     assert cluster.carry_out().to == 2
@@ -384,10 +396,10 @@ def test_queued_move_waits_until_the_target_can_take_the_group() -> None:
 @pytest.mark.parametrize("stopped", [False, True])
 def test_cancelled_move_keeps_the_group_on_its_node(stopped: bool) -> None:
     cluster = owned(1)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     cluster.carry_out()
     cluster.status(states="offline" if stopped else "online", stopped=stopped)
-    cluster.intent(persistent_state=True, move=Move(id="x", cancels=True))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="x", cancels=True))
     decision = cluster.decide()
     assert decision is not None
     made = decision.assignment
@@ -399,7 +411,7 @@ def test_cancelled_move_does_not_stop_a_drain() -> None:
     cluster = owned(1)
     cluster.node(1, paused=True, drain="d")
     assert cluster.carry_out().cause == "drained"
-    cluster.intent(persistent_state=True, move=Move(id="x", cancels=True))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="x", cancels=True))
     assert cluster.decide() is None
     cluster.status(states="offline", stopped=True)
     assert cluster.carry_out().owner == 2
@@ -410,7 +422,7 @@ def test_group_that_is_locked_from_moving_fails_over_but_is_not_moved_or_drained
     cluster.node(1, paused=True, drain="d")
     assert codes(cluster.decision_result().waits) == ["node_draining", "locked_from_moving"]
     cluster.node(1)
-    cluster.intent(persistent_state=True, move=Move(id="m", to=2))
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     decision = cluster.decide()
     assert decision is not None
     assert "locked_from_moving" in codes(decision.assignment.reasons)
@@ -424,7 +436,7 @@ def with_status(cluster: Cluster, **resource: object) -> None:
     now = cluster.view.assignments["g"].record
     told = ResourceStatus(**{"state": "online", **resource})  # type: ignore[arg-type]
     made = GroupStatus(group="g", incarnation=now.incarnation, number=now.number, resources={"r": told})
-    cluster.put(keys.status_group(now.owner, "g"), made)
+    cluster.put(keys.group_status_key(now.owner, "g"), made)
 
 
 def test_group_with_a_locked_resource_is_not_drained_and_does_not_fail_back() -> None:

@@ -19,33 +19,35 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.cluster.membership import JoinRequest, MemberRecord, Proof
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, StopProof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.security.secret import Secret
 
 
-def lost(proof: Proof = "lease_over", level: ProofLevel = "fenced") -> Cluster:
+def lost(proof: StopProof = "lease_over", level: ProofLevel = "fenced") -> Cluster:
     """Return a cluster with a group on node 3, which is down with that proof."""
     cluster = Cluster()
     cluster.group(required_proof=level)
     cluster.resource("r")
     cluster.assigned(3)
     cluster.status()
-    cluster.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof=proof))
+    cluster.put(keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof=proof))
     return cluster
 
 
 @pytest.mark.parametrize("level", PROOF_LEVELS)
 @pytest.mark.parametrize("proof", ["released", "ended", "fenced", "confirmed"])
-def test_group_fails_over_if_its_node_confirmed_its_end_or_is_confirmed_off(proof: Proof, level: ProofLevel) -> None:
+def test_group_fails_over_if_its_node_confirmed_its_end_or_is_confirmed_off(
+    proof: StopProof, level: ProofLevel
+) -> None:
     assert meets_proof_level(proof, level)
     assert lost(proof, level).carry_out().owner == 1
 
 
 @pytest.mark.parametrize("level", ["watchdog", "fenced"])
 @pytest.mark.parametrize("proof", ["lease_over", ""])
-def test_group_that_requires_more_than_an_expired_lease_waits_for_a_proof(proof: Proof, level: ProofLevel) -> None:
+def test_group_that_requires_more_than_an_expired_lease_waits_for_a_proof(proof: StopProof, level: ProofLevel) -> None:
     assert meets_proof_level(proof, "lease")
     cluster = lost(proof, level)
     assert cluster.decide() is None
@@ -72,7 +74,7 @@ def test_resource_type_that_uses_mounts_requires_a_watchdog_proof() -> None:
 
 def test_group_stops_waiting_after_a_better_proof_or_a_restart_of_its_node() -> None:
     cluster = lost()
-    cluster.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="confirmed"))
+    cluster.put(keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="confirmed"))
     assert cluster.carry_out().owner == 1
     cluster = lost()
     cluster.member(3, incarnation_id="b")
@@ -90,7 +92,7 @@ def test_nodes_that_cannot_give_the_required_proof_are_known_before_a_failure() 
     cluster = lost("released")
     assert nodes_needing_manual_fencing(cluster.view, "g") == (1, 2, 3)
     cluster.resource("r2", possible_owners=(1, 3))
-    cluster.put(keys.SPEC_FENCE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
+    cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
     assert nodes_needing_manual_fencing(cluster.view, "g") == (1,)
     assert nodes_needing_manual_fencing(lost(level="lease").view, "g") == ()
 
@@ -99,9 +101,9 @@ def test_fence_device_without_its_password_cannot_give_a_proof() -> None:
     cluster = lost()
     cluster.put(keys.MEMBER + "3", MemberRecord(node=3, state="up", incarnation="3.a"))
     device = FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}, secrets={"password": Secret(sealed=b"x")})
-    cluster.put(keys.SPEC_FENCE + "pdu", device)
+    cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", device)
     assert 3 not in nodes_needing_manual_fencing(cluster.view, "g")
-    cluster.put(keys.SPEC_FENCE + "pdu", replace(device, secrets={"password": Secret()}))
+    cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", replace(device, secrets={"password": Secret()}))
     assert 3 in nodes_needing_manual_fencing(cluster.view, "g")
 
 
@@ -109,12 +111,12 @@ def test_lost_node_is_fenced_if_a_group_waits_for_it_unless_it_asks_to_return() 
     cluster = lost()
     late = FenceTarget(3, "3.a", "")
     assert fence_targets(cluster.view, 1, leads=True) == (), "no device can"
-    cluster.put(keys.SPEC_FENCE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
+    cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
     assert fence_targets(cluster.view, 1, leads=True) == (late,)
     assert fence_targets(cluster.view, 2, leads=False) == ()
     (_, writes) = fencing_transaction(cluster.view, late, "pdu", "now")
     assert b'"proof":"fenced"' in writes[0].value
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     assert not is_still_target(cluster.view, late)
     cluster = lost("confirmed")
     assert not is_still_target(cluster.view, late)

@@ -27,8 +27,8 @@ def lost(level: ProofLevel = "watchdog", life: str = "3.a") -> Cluster:
     cluster.group(required_proof=level)
     cluster.resource("r")
     cluster.assigned(3)
-    cluster.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation=life, timeout_s=W))
-    cluster.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over"))
+    cluster.put(keys.node_status_key(3, "watchdog"), WatchdogStatus(incarnation=life, timeout_s=W))
+    cluster.put(keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over"))
     return cluster
 
 
@@ -45,7 +45,7 @@ def test_group_fails_over_when_the_whole_watchdog_timeout_has_passed() -> None:
     assert due == pytest.approx(10.0 + WAIT)
     assert resets.step(cluster.view, 10.0 + WAIT - 0.01)[0] == ((), ())
     (guards, writes), due = resets.step(cluster.view, 10.0 + WAIT)
-    assert {guard.key for guard in guards} == {keys.member(3), keys.COORDINATOR}
+    assert {guard.key for guard in guards} == {keys.member_key(3), keys.COORDINATOR}
     assert cluster.decide() is None
     carry_out(cluster, writes)
     assert cluster.carry_out().owner == 1
@@ -74,8 +74,8 @@ def test_node_that_is_down_is_not_reported_as_one_without_a_watchdog() -> None:
 def test_armed_watchdog_can_give_the_proof_watchdog_but_not_fenced() -> None:
     cluster = Cluster()
     cluster.group(required_proof="watchdog")
-    cluster.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=W))
-    cluster.put(keys.status(2, "watchdog"), WatchdogStatus(incarnation="2.former", timeout_s=W))
+    cluster.put(keys.node_status_key(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=W))
+    cluster.put(keys.node_status_key(2, "watchdog"), WatchdogStatus(incarnation="2.former", timeout_s=W))
     assert nodes_needing_manual_fencing(cluster.view, "g") == (1, 2)
     cluster.group(required_proof="fenced")
     assert nodes_needing_manual_fencing(cluster.view, "g") == (1, 2, 3)

@@ -33,9 +33,9 @@ from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.cluster.nodes import ClusterSpec, NodeIntent, NodeSpec
 from quorate.model.messages.reasons import REASONS
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec
 from quorate.model.resources.maintenance import Maintenance
-from quorate.model.resources.workload import FailRequest, GroupIntent
+from quorate.model.resources.workload import FailResourceRequest, GroupIntent
 
 
 def foreseen(world: World, cluster: Cluster) -> tuple[Prediction, ClusterView]:
@@ -129,7 +129,7 @@ def owned_web(**site: object) -> Cluster:
     cluster.status("web")
     now = cluster.view.assignments["web"].record
     status, _ = simulate_assignment(cluster.view, now, NOW.wall_s)  # the group was online, so the owner reports proofs
-    cluster.put(keys.status_group(1, "web"), status)
+    cluster.put(keys.group_status_key(1, "web"), status)
     return cluster
 
 
@@ -141,7 +141,7 @@ def imagined(cluster: Cluster, key: str, value: Value) -> Prediction:
     return predict(cluster.view, cluster.view.copy_with_writes([(key, encode(value))]), NOW)
 
 
-FAIL = GroupIntent(persistent_state=True, fail={"addr": FailRequest(id="f", number=1)})
+FAIL = GroupIntent(persistent_state=True, fail={"addr": FailResourceRequest(id="f", number=1)})
 
 
 def test_forecast_restarts_a_failed_resource_with_the_resources_that_need_it() -> None:
@@ -165,7 +165,7 @@ def test_forecast_starts_and_moves_nothing_during_maintenance() -> None:
     cluster.intent("web", persistent_state=False)
     now = cluster.view.assignments["web"].record
     status, _ = simulate_assignment(cluster.view, now, NOW.wall_s)
-    cluster.put(keys.status_group(1, "web"), status)
+    cluster.put(keys.group_status_key(1, "web"), status)
     intent = GroupIntent(persistent_state=True, maintenance=Maintenance(author="ann"))
     found = imagined(cluster, keys.INTENT_GROUP + "web", intent)
     assert not found.steps
@@ -249,7 +249,7 @@ def test_lost_quorum_resource_stops_groups_only_if_leases_cannot_be_renewed(node
     """Two of four votes are no majority. But without these nodes there is no majority either, so they go on."""
     cluster = owned_db(nodes, quorum_votes=1)
     cluster.member(nodes, up=False)
-    found = predict_loss(cluster.view, {QUORUM_VOTER}, NOW)
+    found = predict_loss(cluster.view, {QUORUM_RESOURCE_VOTER_ID}, NOW)
     assert not found.keeps_majority
     assert [one.group for one in found.prediction.unserved] == (["db"] if stops else [])
 

@@ -16,7 +16,7 @@ from quorate.model.resources.workload import (
     GroupStatus,
     ResourceFlags,
     ResourceSpec,
-    is_as_desired,
+    is_in_desired_state,
 )
 
 ONLINE = GroupIntent(persistent_state=True)
@@ -397,7 +397,7 @@ def test_group_counts_as_online_without_an_alternative_that_never_ran_on_its_nod
     host.run.record_state("south", "cannot_here", "no interface")
     host.step()
     assert host.status is not None
-    cluster.put(keys.status_group(1, "g"), host.status)
+    cluster.put(keys.group_status_key(1, "g"), host.status)
     assert state_of_group(cluster.view, "g") == ("partly_online" if has_worked_here else "online")
-    assert is_as_desired(members, ONLINE, host.status) != has_worked_here
+    assert is_in_desired_state(members, ONLINE, host.status) != has_worked_here
     assert has_worked_here or not is_out_of_service(cluster.view, "g")

@@ -12,7 +12,7 @@ from quorate.core.view.decision_time import FutureTimestampTracker
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.resources.workload import CORE_GROUP, GroupSetSpec, GroupSpec, ResourceStatus
+from quorate.model.resources.workload import CORE_GROUP_ID, GroupSetSpec, GroupSpec, ResourceStatus
 
 
 def waits(cluster: Cluster, group: str = "g", wall_s: float = 1000.0, here: int | None = None) -> StartWait | None:
@@ -51,7 +51,8 @@ def test_group_waits_for_the_group_set_it_depends_on_and_for_its_startup_delay()
     for name in ("a", "b"):
         to_start(name, cluster)
     cluster.put(
-        keys.SPEC_SET + "s", GroupSetSpec(id="s", name="s", groups=("a", "b"), startup_setting=2, startup_delay_s=20)
+        keys.SPEC_GROUP_SET + "s",
+        GroupSetSpec(id="s", name="s", groups=("a", "b"), startup_setting=2, startup_delay_s=20),
     )
     to_start("g", cluster, depends_on=(("s",),))
     cluster.status("a")
@@ -72,7 +73,7 @@ def test_setting_and_count_of_a_group_set_decide_if_its_dependents_start(setting
     for name in ("a", "b"):
         to_start(name, cluster)
     both = GroupSetSpec(id="s", name="s", groups=("a", "b"), startup_delay_s=0)
-    cluster.put(keys.SPEC_SET + "s", replace(both, startup_setting=setting, startup_count=count))
+    cluster.put(keys.SPEC_GROUP_SET + "s", replace(both, startup_setting=setting, startup_count=count))
     to_start("g", cluster, depends_on=(("s",),))
     cluster.status("a")
     assert (waits(cluster) is None) is ready
@@ -98,7 +99,7 @@ def test_group_waits_until_a_global_group_set_is_ready() -> None:
     cluster = Cluster(2)
     to_start("a", cluster)
     cluster.put(
-        keys.SPEC_SET + "s",
+        keys.SPEC_GROUP_SET + "s",
         GroupSetSpec(id="s", name="s", groups=("a",), is_global=True, startup_setting=2, startup_delay_s=0),
     )
     to_start("g", cluster)
@@ -131,7 +132,7 @@ def test_group_waits_for_a_failed_resource_of_its_provider_only_if_it_is_critica
     known = cluster.view.group_status(now)
     assert known is not None
     gone = {**known.resources, "extra": ResourceStatus(state="failed", exhausted=True)}
-    cluster.put(keys.status_group(now.owner, "p"), replace(known, resources=gone))
+    cluster.put(keys.group_status_key(now.owner, "p"), replace(known, resources=gone))
     assert code(waits(cluster)) == waited
 
 
@@ -150,14 +151,14 @@ def test_new_group_has_no_dependencies_by_default() -> None:
 def test_core_group_never_waits_and_no_group_waits_for_it() -> None:
     cluster = Cluster(2)
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", start_limit=1))
-    to_start(CORE_GROUP, cluster, priority=4000)
+    to_start(CORE_GROUP_ID, cluster, priority=4000)
     to_start("g", cluster, priority=2000)
-    cluster.status(CORE_GROUP, states="starting")
+    cluster.status(CORE_GROUP_ID, states="starting")
     assert waits(cluster) is None
     cluster.status("g", states="starting")
     to_start("other", cluster, priority=2000)
     assert code(waits(cluster, "other")) == "start_limit"
-    assert waits(cluster, CORE_GROUP) is None
+    assert waits(cluster, CORE_GROUP_ID) is None
 
 
 @pytest.mark.parametrize(
@@ -175,7 +176,8 @@ def test_wait_keeps_its_length_if_the_clock_of_the_owner_is_an_hour_behind(spec:
     to_start("ready", cluster, 4600.0)
     cluster.status("ready", changed_at_s=4599.0)
     cluster.put(
-        keys.SPEC_SET + "s", GroupSetSpec(id="s", name="s", groups=("ready",), startup_setting=2, startup_delay_s=20)
+        keys.SPEC_GROUP_SET + "s",
+        GroupSetSpec(id="s", name="s", groups=("ready",), startup_setting=2, startup_delay_s=20),
     )
     to_start("g", cluster, 4600.0, **spec)
     group, times_s = cluster.view.groups["g"].record, (1000.0, 999.0 + length_s, 1000.0 + length_s)

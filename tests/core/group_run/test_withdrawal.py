@@ -12,8 +12,8 @@ from quorate.core.explain.group import explain_group
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.probation import check_id_of
+from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.workload import ResourceFlags
 
 
@@ -36,10 +36,10 @@ class Anycast:
 
     def server(self, node: int, *, passes: bool) -> list[int]:
         """Let the health check pass, or fail until the server has restarted. Return the nodes with the address."""
-        own, check_id = f"server@{node}", check_id_of(self.view.resources["server"].record)
-        result = CheckResult(check_id=check_id, state="passing", has_passed=True)
+        own, check_id = f"server@{node}", health_check_digest(self.view.resources["server"].record)
+        result = HealthCheckResult(check_id=check_id, state="passing", has_passed=True)
         if not passes:
-            result = CheckResult(check_id=check_id, state="failing", problem="HTTP status 404")
+            result = HealthCheckResult(check_id=check_id, state="failing", problem="HTTP status 404")
         self.cluster.flags[own] = ResourceFlags(check=result)
         self.cluster.reports(own, "online" if passes else "failed", "")
         return self.announcing()

@@ -14,12 +14,12 @@ from quorate.core.incidents.recorder import MAX_INCIDENT_DURATION_S, RELATED_FAI
 from quorate.core.incidents.timeline import FINAL_OUTCOME_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.lapses import LapsesStatus, Resumption
+from quorate.model.cluster.lapses import LeaseExpiryStatus, SuspensionReport
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.monitoring.incident import Incident, incident_sort_key
-from quorate.model.records import Position, WatchEvent
-from quorate.model.resources.workload import GroupStatus, Move, Reason, ResourceSpec, ResourceStatus
+from quorate.model.records import StorePosition, WatchEvent
+from quorate.model.resources.workload import GroupMoveRequest, GroupStatus, Reason, ResourceSpec, ResourceStatus
 
 GIVES_UP = Reason(code="resource_failed_for_good", subject="r")
 WALL_S = 1_800_000_000.0
@@ -46,13 +46,13 @@ class Watched:
     def suspected(self, node: int, at_s: float, silent_ms: int = 500) -> None:
         suspicion = SuspicionRecord(id="m", author=1, epoch=1, silent_ms=silent_ms)
         record = MemberRecord(node=node, state="up", incarnation=f"{node}.a", suspicion=suspicion)
-        self.cluster.put(keys.member(node), record)
-        self.see(at_s, [keys.member(node)])
+        self.cluster.put(keys.member_key(node), record)
+        self.see(at_s, [keys.member_key(node)])
 
     def down(self, node: int, at_s: float, proof: str = "lease_over") -> None:
         record = MemberRecord(node=node, state="down", incarnation=f"{node}.a", proof=proof)  # type: ignore[arg-type]
-        self.cluster.put(keys.member(node), record)
-        self.see(at_s, [keys.member(node)])
+        self.cluster.put(keys.member_key(node), record)
+        self.see(at_s, [keys.member_key(node)])
 
     def decided(self, group: str, at_s: float) -> None:
         self.cluster.carry_out(group)
@@ -61,7 +61,7 @@ class Watched:
     def said(self, group: str, at_s: float, **status: object) -> None:
         self.cluster.status(group, **status)  # type: ignore[arg-type]
         owner = self.cluster.view.assignments[group].record.owner
-        self.see(at_s, [keys.status_group(owner, group)])
+        self.see(at_s, [keys.group_status_key(owner, group)])
 
     def one(self) -> Incident:
         """Return the only incident that has ended."""
@@ -114,13 +114,15 @@ def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wr
     seen, timings = Watched(), PROFILES["default"]
     at_s, stopped_at_s = WALL_S + 10.0 + wrong_s, WALL_S + 8.0 + wrong_s
     if asked:
-        seen.cluster.put(keys.join(2), JoinRequest(node=2, incarnation="2.b", at_s=at_s, stopped_at_s=stopped_at_s))
+        seen.cluster.put(
+            keys.join_request_key(2), JoinRequest(node=2, incarnation="2.b", at_s=at_s, stopped_at_s=stopped_at_s)
+        )
         context = StepContext(1, timings, 10.0, seen.cluster.view.authority, REPORT, "1.a", frozenset())
         at_s = context.wall_s = WALL_S + 10.0
         stopped_at_s = context.stop_time(2)
     down = MemberRecord(node=2, state="down", incarnation="2.a", proof="ended", at_s=at_s, stopped_at_s=stopped_at_s)
-    seen.cluster.put(keys.member(2), down)
-    seen.see(10.0, [keys.member(2)])
+    seen.cluster.put(keys.member_key(2), down)
+    seen.see(10.0, [keys.member_key(2)])
     seen.decided("g", 10.5)
     seen.said("g", 11.0)
     seen.see(10.0 + RELATED_FAILURE_WAIT_S, [])  # other nodes could have had the same trouble
@@ -132,9 +134,9 @@ def test_silence_is_recorded_once_although_nodes_see_the_reports_in_another_orde
     cluster = seen.cluster
     other.update(cluster.view, None, 0.0, WALL_S)
     for node in (3, 2, 1):
-        resumption = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=4000, since_heard_ms=5400, silent_ms=5300)
-        cluster.put(keys.status(node, "lapses"), LapsesStatus(resumption=resumption))
-        seen.see(20.0, [keys.status(node, "lapses")])
+        resumption = SuspensionReport(at_s=WALL_S, ago_ms=500, suspended_ms=4000, since_heard_ms=5400, silent_ms=5300)
+        cluster.put(keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=resumption))
+        seen.see(20.0, [keys.node_status_key(node, "lapses")])
     other.update(cluster.view, None, 20.0, WALL_S + 20.0)
     assert len(other.ended.keys() - {seen.one().id}) == 1
     cluster.put(keys.INCIDENT + seen.one().id, seen.one())
@@ -148,15 +150,18 @@ def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_node
     cluster.resource("r", "g", can_be_suspended=True)
     for node in (1, 2, 3):
         times = {"at_s": WALL_S + 80.0, "stopped_at_s": WALL_S + 10.0}
-        cluster.put(keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.b", **times))  # type: ignore[arg-type]
-        seen.see(80.0, [keys.member(node)])
+        cluster.put(keys.member_key(node), MemberRecord(node=node, state="up", incarnation=f"{node}.b", **times))  # type: ignore[arg-type]
+        seen.see(80.0, [keys.member_key(node)])
     seen.decided("g", 80.1)
     seen.said("g", 80.2)
     for node in (1, 2, 3):
-        back = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
-        cluster.put(keys.status(node, "lapses"), LapsesStatus(resumption=replace(back, killed=("g",) * (node == 2))))
-        seen.see(80.5, [keys.status(node, "lapses")])
-    assert seen.one().sentence.startswith("all networks were down for 71.0 s; group g is online on node ")
+        back = SuspensionReport(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
+        cluster.put(
+            keys.node_status_key(node, "lapses"),
+            LeaseExpiryStatus(resumption=replace(back, killed=("g",) * (node == 2))),
+        )
+        seen.see(80.5, [keys.node_status_key(node, "lapses")])
+    assert seen.one().summary.startswith("all networks were down for 71.0 s; group g is online on node ")
     assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_limit_s") in told(seen.one())
 
 
@@ -165,23 +170,23 @@ def test_suspicions_that_reach_the_database_late_belong_to_the_suspension_of_the
     seen = Watched()
     for node in (1, 3):
         seen.suspected(node, 18.0, silent_ms=300)
-    back = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=6600, frozen=("g",))
-    seen.cluster.put(keys.status(2, "lapses"), LapsesStatus(resumption=back))
-    seen.see(18.5, [keys.status(2, "lapses")])
+    back = SuspensionReport(at_s=WALL_S, ago_ms=500, suspended_ms=6600, frozen=("g",))
+    seen.cluster.put(keys.node_status_key(2, "lapses"), LeaseExpiryStatus(resumption=back))
+    seen.see(18.5, [keys.node_status_key(2, "lapses")])
     for node in (1, 3):
         seen.down(node, 19.7)
-    assert seen.one().sentence == "nodes n1 and n3 failed together; 1 group was suspended, none was restarted"
+    assert seen.one().summary == "nodes n1 and n3 failed together; 1 group was suspended, none was restarted"
 
 
 def test_nodes_that_are_missing_after_a_new_start_of_the_cluster_are_one_incident() -> None:
     seen = Watched()
     seen.cluster.member(1, incarnation_id="b")
-    seen.see(10.0, [keys.member(1)])
+    seen.see(10.0, [keys.member_key(1)])
     seen.down(2, 12.0)
     seen.decided("g", 12.1)
     seen.said("g", 12.2)
     seen.down(3, 14.0)
-    assert seen.one().sentence.startswith("nodes n1, n2 and n3 failed together; ")
+    assert seen.one().summary.startswith("nodes n1, n2 and n3 failed together; ")
 
 
 def test_same_incident_has_the_same_id_for_every_observer() -> None:
@@ -191,10 +196,10 @@ def test_same_incident_has_the_same_id_for_every_observer() -> None:
     cluster = first.cluster
     up = MemberRecord(node=3, state="up", incarnation="3.a")
     other.update(cluster.view, None, 1.0, WALL_S)
-    cluster.put(keys.member(3), up)
+    cluster.put(keys.member_key(3), up)
     cluster.member(3, up=False)
-    other.update(cluster.view, [keys.member(3)], 2.0, WALL_S)
-    first.see(8.0, [keys.member(3)])
+    other.update(cluster.view, [keys.member_key(3)], 2.0, WALL_S)
+    first.see(8.0, [keys.member_key(3)])
     assert other.ended.keys() == {str(cluster.revision)}
     assert str(cluster.revision) in first.book.ended
 
@@ -203,14 +208,18 @@ def test_incident_names_the_previous_owner_if_loss_and_failover_are_seen_togethe
     seen = Watched()
     seen.cluster.member(2, up=False)
     seen.cluster.carry_out("g")
-    seen.see(3.0, [keys.member(2), keys.ASSIGNMENT + "g"])
+    seen.see(3.0, [keys.member_key(2), keys.ASSIGNMENT + "g"])
     seen.said("g", 4.0)
-    assert (seen.one().groups[0].former, seen.one().groups[0].owner, seen.one().groups[0].outcome) == (2, 1, "online")
+    assert (seen.one().groups[0].previous_owner, seen.one().groups[0].owner, seen.one().groups[0].outcome) == (
+        2,
+        1,
+        "online",
+    )
 
 
 def test_clean_stop_and_a_manual_move_are_not_incidents() -> None:
     seen = Watched()
-    seen.cluster.intent("g", persistent_state=True, move=Move(id="m", to=3))
+    seen.cluster.intent("g", persistent_state=True, move=GroupMoveRequest(id="m", to=3))
     seen.decided("g", 1.0)
     seen.said("g", 2.0, states="offline", stopped=True)
     seen.decided("g", 3.0)
@@ -223,7 +232,7 @@ def test_clean_stop_and_a_manual_move_are_not_incidents() -> None:
 def test_loss_of_a_node_without_groups_is_an_incident_that_ends_at_once() -> None:
     seen = Watched()
     seen.down(3, 1.0)
-    assert seen.one().sentence.startswith(
+    assert seen.one().summary.startswith(
         "node n3 failed (it was unreachable until its lease expired); no group was affected"
     )
 
@@ -246,7 +255,7 @@ def test_return_of_a_node_during_its_incident_is_no_proof_that_it_runs_nothing()
     seen = Watched()
     seen.down(2, 10.5)
     seen.cluster.member(2, incarnation_id="b")
-    seen.see(11.0, [keys.member(2)])
+    seen.see(11.0, [keys.member_key(2)])
     seen.decided("g", 11.5)
     seen.said("g", 12.0)
     assert not any("certainly runs nothing" in what for _, _, what in told(seen.one()))
@@ -265,7 +274,7 @@ def test_incident_of_a_failed_resource_begins_with_its_first_failure() -> None:
     assert (incident.cause, incident.nodes, incident.duration_ms) == ("resource_failed", (2,), 3000)
     durations = incident.durations
     assert (durations.detect_ms, durations.decide_ms, durations.stop_ms, durations.start_ms) == (1500, 100, 300, 1000)
-    assert incident.sentence.startswith("resource r failed on node n2; group g is online on node n1, 3.00 s")
+    assert incident.summary.startswith("resource r failed on node n2; group g is online on node n1, 3.00 s")
 
 
 @pytest.mark.parametrize("state", ["failed", "offline"])
@@ -275,7 +284,7 @@ def test_incident_names_the_group_of_a_resource_whose_name_another_group_has_too
     seen.cluster.put(keys.SPEC_RESOURCE + "twin", ResourceSpec(id="twin", name="r", group="other", type="t"))
     seen.said("g", 1.0, states=state, gives_up=GIVES_UP)
     seen.see(1.0 + MAX_INCIDENT_DURATION_S, [])
-    assert seen.one().sentence.startswith("resource g/r failed on node n2")
+    assert seen.one().summary.startswith("resource g/r failed on node n2")
     assert "resource g/r" in seen.one().timeline[0].what
 
 
@@ -291,14 +300,14 @@ def test_successful_restart_is_not_part_of_a_later_incident() -> None:
 def test_incident_ends_as_failed_if_no_node_can_bring_the_group_online() -> None:
     seen = Watched(nodes=2)
     seen.cluster.member(1, up=False)
-    seen.see(0.5, [keys.member(1)])
+    seen.see(0.5, [keys.member_key(1)])
     seen.book.ended.clear()
     seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
     seen.see(1.0 + FINAL_OUTCOME_DELAY_S - 0.1, [])
     assert seen.book.in_progress
     seen.see(1.0 + FINAL_OUTCOME_DELAY_S, [])
     assert (seen.one().groups[0].outcome, seen.one().groups[0].owner) == ("failed", 2)
-    assert "group g stayed down" in seen.one().sentence
+    assert "group g stayed down" in seen.one().summary
 
 
 def test_group_that_stays_failed_causes_only_one_incident() -> None:
@@ -326,7 +335,7 @@ def test_late_retry_that_fails_is_no_new_incident() -> None:
     seen.cluster.view.facts[place] = Versioned(
         replace(known.record, resources=failed, gives_up=GIVES_UP), known.revision + 1
     )
-    seen.see(32.0, [keys.status_group(*place)])
+    seen.see(32.0, [keys.group_status_key(*place)])
     assert (seen.book.in_progress, len(seen.book.ended)) == (False, 1)
 
 
@@ -346,7 +355,7 @@ def test_groups_that_fail_in_one_transaction_are_separate_incidents() -> None:
     both = max(known.revision for known in seen.cluster.view.facts.values())
     for place, known in seen.cluster.view.facts.items():
         seen.cluster.view.facts[place] = Versioned(known.record, both)
-    changed = [keys.status_group(2, group) for group in seen.groups]
+    changed = [keys.group_status_key(2, group) for group in seen.groups]
     seen.see(1.0, changed)
     seen.see(1.0 + FINAL_OUTCOME_DELAY_S, [])
     assert list(seen.book.ended) == [str(both), f"{both}.2"]
@@ -374,7 +383,7 @@ def test_incident_includes_a_preempted_group_and_ignores_a_short_hold() -> None:
     cluster.resource("low-r", "low")
     cluster.assigned(1, "low")
     cluster.status("low")
-    seen.see(0.5, [keys.ASSIGNMENT + "low", keys.status_group(1, "low")])
+    seen.see(0.5, [keys.ASSIGNMENT + "low", keys.group_status_key(1, "low")])
     seen.down(2, 1.0)
     for decision in cluster.decision_result("g").decisions:
         cluster.put(keys.ASSIGNMENT + decision.assignment.group, decision.assignment)
@@ -421,7 +430,7 @@ def test_incident_with_many_groups_counts_all_and_lists_the_first_and_the_last()
         seen.said(group, 2.0 + step / 10)
     incident = seen.one()
     assert len(incident.groups) == many
-    assert f"{many} groups are online on nodes n1 and n3" in incident.sentence
+    assert f"{many} groups are online on nodes n1 and n3" in incident.summary
     assert len([entry for entry in incident.timeline if "is online" in entry.what]) == 2
     assert incident.timeline[-1].what == f"group g{many} is online (the last of {many} groups)"
 
@@ -449,8 +458,8 @@ def test_failure_of_a_resource_that_is_not_critical_is_not_an_incident() -> None
     now = seen.cluster.view.assignments["g"].record
     gone = {"r": ResourceStatus(state="online"), "extra": ResourceStatus(state="failed", exhausted=True)}
     status = GroupStatus(group="g", incarnation=now.incarnation, number=now.number, resources=gone)
-    seen.cluster.put(keys.status_group(2, "g"), status)
-    seen.see(1.0, [keys.status_group(2, "g")])
+    seen.cluster.put(keys.group_status_key(2, "g"), status)
+    seen.see(1.0, [keys.group_status_key(2, "g")])
     seen.see(100.0, [])
     assert not seen.book.in_progress
     assert not seen.book.ended
@@ -471,7 +480,7 @@ def test_incident_ends_if_its_group_is_taken_offline_or_deleted() -> None:
     seen.down(2, 1.0)
     seen.cluster.intent("g", persistent_state=False)
     gone = [keys.SPEC_GROUP + "g2", keys.ASSIGNMENT + "g2"]
-    seen.cluster.view.apply(Position(1, 999), [WatchEvent(key, None, 999) for key in gone])
+    seen.cluster.view.apply(StorePosition(1, 999), [WatchEvent(key, None, 999) for key in gone])
     seen.see(2.0, [keys.INTENT_GROUP + "g", *gone])
     seen.see(2.5, [])
     assert [(group.outcome, group.why) for group in seen.one().groups] == [

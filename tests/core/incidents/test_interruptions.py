@@ -8,7 +8,7 @@ from quorate.core.incidents.interruptions import EndedInterruption, Interruption
 from quorate.model import keys
 from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.monitoring.availability import Interruption
-from quorate.model.records import Position, WatchEvent
+from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.maintenance import Maintenance
 
 EARLIER = Interruption(since_s=5.0, cause="node_failure")
@@ -29,14 +29,14 @@ def watched() -> tuple[Cluster, InterruptionRecorder]:
 def test_lost_node_interrupts_only_its_own_groups_until_they_work_again() -> None:
     cluster, recorder = watched()
     cluster.member(2, up=False)
-    recorder.update(cluster.view, [keys.member(2)], 20.0)
+    recorder.update(cluster.view, [keys.member_key(2)], 20.0)
     lost = Interruption(since_s=20.0, cause="node_failure")
     assert recorder.open == {"h": lost}
     cluster.carry_out("h")
     recorder.update(cluster.view, [keys.ASSIGNMENT + "h"], 21.0)
     assert recorder.open == {"h": lost}
     cluster.status("h")
-    recorder.update(cluster.view, [keys.status_group(cluster.view.assignments["h"].record.owner, "h")], 22.0)
+    recorder.update(cluster.view, [keys.group_status_key(cluster.view.assignments["h"].record.owner, "h")], 22.0)
     assert (recorder.open, recorder.ended) == ({}, [EndedInterruption("h", lost, 22.0)])
 
 
@@ -50,7 +50,7 @@ def test_new_resource_interrupts_its_group_until_it_is_online() -> None:
 def test_maintenance_of_the_cluster_ends_the_counted_interruption_of_a_group() -> None:
     cluster, recorder = watched()
     cluster.status(states="failed")
-    recorder.update(cluster.view, [keys.status_group(1, "g")], 20.0)
+    recorder.update(cluster.view, [keys.group_status_key(1, "g")], 20.0)
     cluster.put(keys.INTENT_CLUSTER, ClusterIntent(maintenance=Maintenance(author="ann")))
     recorder.update(cluster.view, [keys.INTENT_CLUSTER], 30.0)
     assert recorder.ended == [EndedInterruption("g", Interruption(since_s=20.0, cause="resource_failure"), 30.0)]
@@ -60,8 +60,8 @@ def test_maintenance_of_the_cluster_ends_the_counted_interruption_of_a_group() -
 def test_interruption_of_a_deleted_group_is_forgotten() -> None:
     cluster, recorder = watched()
     cluster.status(states="failed")
-    recorder.update(cluster.view, [keys.status_group(1, "g")], 20.0)
-    cluster.view.apply(Position(1, 999), [WatchEvent(keys.SPEC_GROUP + "g", None, 999)])
+    recorder.update(cluster.view, [keys.group_status_key(1, "g")], 20.0)
+    cluster.view.apply(StorePosition(1, 999), [WatchEvent(keys.SPEC_GROUP + "g", None, 999)])
     recorder.update(cluster.view, [keys.SPEC_GROUP + "g"], 30.0)
     assert (recorder.open, recorder.ended) == ({}, [])
 

@@ -14,7 +14,7 @@ from quorate.core.incidents.planned_moves import (
 )
 from quorate.model import keys
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
-from quorate.model.resources.workload import Move
+from quorate.model.resources.workload import GroupMoveRequest
 
 
 class Watched:
@@ -34,7 +34,7 @@ class Watched:
 
     def ask(self, group: str, to: int = 2) -> int:
         """Ask for a move, and return the revision of the request."""
-        self.cluster.intent(group, persistent_state=True, move=Move(id=f"move-{group}", to=to))
+        self.cluster.intent(group, persistent_state=True, move=GroupMoveRequest(id=f"move-{group}", to=to))
         self.see(9.0, keys.INTENT_GROUP + group)
         return self.cluster.revision
 
@@ -49,12 +49,12 @@ class Watched:
         self.cluster.carry_out(group)
         self.see(began_s, keys.ASSIGNMENT + group)
         self.cluster.status(group, states="offline", stopped=True)
-        self.see(began_s + took_s / 2, keys.status_group(1, group))
+        self.see(began_s + took_s / 2, keys.group_status_key(1, group))
         self.cluster.carry_out(group)
         self.see(began_s + took_s / 2, keys.ASSIGNMENT + group)
         self.cluster.status(group)
         owner = self.cluster.view.assignments[group].record.owner
-        self.see(began_s + took_s, keys.status_group(owner, group))
+        self.see(began_s + took_s, keys.group_status_key(owner, group))
 
     def ended(self, at_s: float) -> dict[int, PlannedMoves]:
         """Return the records that can be written at this time."""
@@ -63,13 +63,13 @@ class Watched:
 
 
 def lines(moves: PlannedMoves) -> list[tuple[str, int, int, str, int]]:
-    return [(group.name, group.former, group.owner, group.outcome, group.duration_ms) for group in moves.groups]
+    return [(group.name, group.previous_owner, group.owner, group.outcome, group.duration_ms) for group in moves.groups]
 
 
 def test_record_of_a_move_names_its_request_and_says_how_long_the_group_was_away() -> None:
     seen = Watched("web")
     request = seen.ask("web")
-    seen.cluster.intent("web", persistent_state=True, move=Move(id="move-web", to=2), clear_failures=1)
+    seen.cluster.intent("web", persistent_state=True, move=GroupMoveRequest(id="move-web", to=2), clear_failures=1)
     seen.see(9.5, f"{keys.INTENT_GROUP}web")
     seen.move("web", 10.0, 2.5)
     assert seen.recorder.in_progress
@@ -129,7 +129,7 @@ def test_move_that_began_before_the_observer_is_left_to_others() -> None:
 
 def test_sentence_about_moves_names_the_groups_that_are_not_online() -> None:
     def moved(name: str, outcome: str, owner: int) -> MovedGroup:
-        return MovedGroup(id=name, name=name, former=1, owner=owner, outcome=outcome, duration_ms=900)  # type: ignore[arg-type]
+        return MovedGroup(id=name, name=name, previous_owner=1, owner=owner, outcome=outcome, duration_ms=900)  # type: ignore[arg-type]
 
     def sentence(groups: Iterable[MovedGroup]) -> str:
         return describe_moves(Cluster().view, PlannedMoves(revision=1, groups=tuple(groups)))

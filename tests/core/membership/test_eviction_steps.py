@@ -24,9 +24,9 @@ from quorate.core.quorum.light_witness_view import is_evicted_and_down
 from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.cluster.membership import JoinRequest
-from quorate.model.cluster.nodes import EvictedNode, Eviction, NodeIntent, NodeSpec
-from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
-from quorate.model.records import Delete, Position, Put, Unchanged, WatchEvent
+from quorate.model.cluster.nodes import EvictedNode, EvictionRequest, NodeIntent, NodeSpec
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
+from quorate.model.records import Delete, KeyUnchanged, Put, StorePosition, WatchEvent
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.security.shared_keys import KeyRotation
 
@@ -34,7 +34,7 @@ AT = "2027-01-15T08:00:00.000Z"
 
 
 def asked(cluster: Cluster, node: int = 3, *, force: bool = False) -> None:
-    cluster.node(node, eviction=Eviction(id="e", author="ann", reason="sold", force=force))
+    cluster.node(node, eviction=EvictionRequest(id="e", author="ann", reason="sold", force=force))
 
 
 def voting(cluster: Cluster, node: int, votes: int = 1, *, pending: bool = False) -> None:
@@ -53,7 +53,7 @@ def apply(cluster: Cluster, made: EvictionCommit) -> None:
         WatchEvent(write.key, write.value if isinstance(write, Put) else None, cluster.revision)
         for write in made.writes
     ]
-    cluster.view.apply(Position(1, cluster.revision), changes)
+    cluster.view.apply(StorePosition(1, cluster.revision), changes)
 
 
 def test_a_node_that_is_up_is_never_removed() -> None:
@@ -88,7 +88,7 @@ def test_eviction_removes_the_database_member_then_the_vote_then_the_records() -
     gone = cluster.view.evicted[3].record
     assert gone == EvictedNode(node=3, name="n3", at=AT, at_s=1000.0, author="ann", reason="sold")
     assert Delete("fact/3/node") in last.writes
-    assert Delete(keys.name("node", "n3")) in last.writes
+    assert Delete(keys.name_index_key("node", "n3")) in last.writes
 
 
 def test_every_eviction_starts_a_replacement_of_the_shared_keys() -> None:
@@ -113,7 +113,7 @@ def test_last_step_of_an_eviction_is_guarded_by_the_records_it_depends_on() -> N
     last = step(cluster)
     assert isinstance(last, EvictionCommit)
     guarded = {guard.key for guard in last.guards}
-    assert guarded >= {keys.COORDINATOR, f"{keys.SPEC_NODE}3", f"{keys.INTENT_NODE}3", keys.member(3)}
+    assert guarded >= {keys.COORDINATOR, f"{keys.SPEC_NODE}3", f"{keys.INTENT_NODE}3", keys.member_key(3)}
 
 
 @pytest.mark.parametrize(("groups", "description"), [(MAX_TXN_OPS, ""), (400, "x" * 4000)], ids=["many", "large"])
@@ -126,7 +126,7 @@ def test_every_step_of_an_eviction_fits_into_a_transaction_in_a_large_cluster(gr
         cluster.put(
             keys.SPEC_GROUP + name, GroupSpec(id=name, name=name, preferred_owners=(3, 1), description=description)
         )
-    statuses = [keys.status_group(3, group) for group in cluster.view.groups]
+    statuses = [keys.group_status_key(3, group) for group in cluster.view.groups]
     while isinstance(made := next_eviction_step(cluster.view, 3, None, statuses, AT, 1000.0), EvictionCommit):
         assert max(len(made.writes), len(made.guards)) <= MAX_TXN_OPS
         assert sum(len(write.value) for write in made.writes if isinstance(write, Put)) < MAX_REQUEST_BYTES
@@ -213,10 +213,10 @@ def test_one_of_two_nodes_can_be_evicted_only_if_the_light_witness_lets_the_othe
     cluster.put(keys.SPEC_QUORUM, QuorumSpec(model="light_witness", kind="share", path="/srv"))
     for node in (1, 2):
         incarnation = cluster.view.authority.members[node].record.incarnation
-        status = QuorumStatus(
+        status = QuorumStorageStatus(
             incarnation=incarnation, reached=True, record_opened=opened, problem="" if opened else "older"
         )
-        cluster.put(keys.status(node, "quorum"), status)
+        cluster.put(keys.node_status_key(node, "quorum"), status)
     assert (vote_removal_obstacle(cluster.view, 2) == "") is allowed
 
 
@@ -261,7 +261,7 @@ def test_groups_leave_a_node_that_is_being_evicted_although_they_prefer_it() -> 
 def test_node_that_is_being_evicted_is_not_admitted() -> None:
     cluster = Cluster()
     cluster.member(3, up=False)
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     assert barred_nodes(cluster.view, 0.0) == frozenset()
     asked(cluster)
     assert barred_nodes(cluster.view, 0.0) == {3}
@@ -282,8 +282,8 @@ def started(cluster: Cluster, node: int, heard: tuple[Heard, ...] = ()) -> tuple
 def test_evicted_node_ends_its_resources_and_neither_joins_nor_forms_a_cluster() -> None:
     cluster = Cluster()
     change = WatchEvent(f"{keys.SPEC_NODE}3", None, cluster.revision + 1)
-    gone = WatchEvent(keys.member(3), None, cluster.revision + 1)
-    cluster.view.apply(Position(1, cluster.revision + 1), [change, gone])
+    gone = WatchEvent(keys.member_key(3), None, cluster.revision + 1)
+    cluster.view.apply(StorePosition(1, cluster.revision + 1), [change, gone])
     membership, report = started(cluster, 3)
     for now in (0.0, 1.0, 5.0, 60.0):
         made = membership.step(now, cluster.view.authority, report, frozenset())
@@ -299,7 +299,7 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
     """
     cluster = Cluster()
     cluster.member(3, up=False)
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     peer = Heard(Peer(3, "3.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
     other = Heard(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, heard=(1,), mutual=(1, 3))
     membership = Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
@@ -315,17 +315,17 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
         order = made.order
         asked_for += [request for request in made.requests if request.purpose == purposes.AdmitNode(3)]
     assert asked_for
-    listing = Unchanged(f"{keys.SPEC_NODE}3", cluster.view.nodes[3].revision)
+    listing = KeyUnchanged(f"{keys.SPEC_NODE}3", cluster.view.nodes[3].revision)
     assert all(listing in getattr(request, "guards", ()) for request in asked_for)
 
 
 def test_record_that_was_deleted_before_a_full_read_counts_as_changed() -> None:
     """After the deletion of a node's record, no old transaction can declare that node down any more (rule 8)."""
     view = Cluster().view.authority
-    assert not view.changed_since(keys.member(9), view.position.revision)
-    assert view.changed_since(keys.member(9), view.position.revision - 1)
-    assert not view.changed_since(keys.member(2), view._revisions[keys.member(2)])
-    assert view.changed_since(keys.member(2), view._revisions[keys.member(2)] - 1)
+    assert not view.changed_since(keys.member_key(9), view.position.revision)
+    assert view.changed_since(keys.member_key(9), view.position.revision - 1)
+    assert not view.changed_since(keys.member_key(2), view._revisions[keys.member_key(2)])
+    assert view.changed_since(keys.member_key(2), view._revisions[keys.member_key(2)] - 1)
 
 
 def test_node_intent_of_a_previous_version_can_be_read() -> None:

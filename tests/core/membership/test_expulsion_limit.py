@@ -12,11 +12,11 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.membership import (
-    Attestation,
     JoinRequest,
     MemberRecord,
-    NodeFailures,
-    Proof,
+    NodeFailureHistory,
+    PowerOffAttestation,
+    StopProof,
     SuspicionRecord,
 )
 from quorate.model.cluster.nodes import ClusterSpec
@@ -37,8 +37,8 @@ def _fields(spec: ClusterSpec) -> dict[str, object]:
     return {name: getattr(spec, name) for name in spec.__struct_fields__}
 
 
-def lose(cluster: Cluster, node: int, proof: Proof = "lease_over") -> None:
-    cluster.put(keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a", proof=proof))
+def lose(cluster: Cluster, node: int, proof: StopProof = "lease_over") -> None:
+    cluster.put(keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a", proof=proof))
 
 
 def count(cluster: Cluster, wall_s: float) -> None:
@@ -49,7 +49,7 @@ def count(cluster: Cluster, wall_s: float) -> None:
         known = cluster.view.node_failures.get(number)
         previous = known.record.expulsions if known is not None else ()
         back = b'"expulsions"' not in write.value
-        made = NodeFailures(
+        made = NodeFailureHistory(
             last_counted=f"{number}.a", failures=(wall_s,), expulsions=previous if back else (*previous, wall_s)
         )
         cluster.put(write.key, made)
@@ -74,12 +74,12 @@ def test_lost_node_counts_against_the_expulsion_limit_until_the_period_is_over()
 def test_clean_stop_or_absent_node_that_is_back_does_not_count_as_an_expulsion() -> None:
     cluster = made()
     lose(cluster, 5, "released")
-    cluster.put(keys.join(4), JoinRequest(node=4, incarnation="4.b"))
+    cluster.put(keys.join_request_key(4), JoinRequest(node=4, incarnation="4.b"))
     lose(cluster, 4)
     assert remaining_expulsions(cluster.view, 1000.0) == 2
     count(cluster, 1000.0)
     assert remaining_expulsions(cluster.view, 1000.0) == 2
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     lose(cluster, 3, "ended")  # the node ended itself and is back at once: this counts
     assert remaining_expulsions(cluster.view, 1000.0) == 1
 
@@ -99,12 +99,12 @@ def test_operator_can_reset_the_expulsion_limit_and_0_means_no_limit() -> None:
 def test_no_more_nodes_are_fenced_than_the_expulsion_limit_allows() -> None:
     cluster = made()
     plugs = {str(node): "7" for node in range(1, 6)}
-    cluster.put(keys.SPEC_FENCE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs=plugs))
-    said = Attestation(kind="fenced", by="pdu", at="now")
+    cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs=plugs))
+    said = PowerOffAttestation(kind="fenced", by="pdu", at="now")
     for node in (3, 4, 5):
         suspicion = SuspicionRecord(id=f"m{node}", author=1, epoch=1, attestation=said if node == 3 else None)
         cluster.put(
-            keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a", suspicion=suspicion)
+            keys.member_key(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a", suspicion=suspicion)
         )
     cluster.view.authority.expulsions_left = 2
     assert [target.node for target in fence_targets(cluster.view, 1, leads=True)] == [4]
@@ -118,7 +118,7 @@ def test_explanation_says_that_failover_is_suspended_by_the_expulsion_limit() ->
     cluster.resource("r")
     cluster.assigned(3)
     suspicion = SuspicionRecord(id="m", author=1, epoch=1)
-    cluster.put(keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=suspicion))
+    cluster.put(keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=suspicion))
     cluster.view.authority.expulsions_left = 0
     told = explain_group(cluster.view, "g", DecisionTime(1000.0))
     assert any("failover is suspended" in why for why in told.why_not_running)

@@ -17,9 +17,9 @@ from quorate.core.membership.quarantine import (
 )
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.cluster.membership import JoinRequest, MemberRecord, NodeFailures, Proof
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, NodeFailureHistory, StopProof
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.records import Unchanged
+from quorate.model.records import KeyUnchanged
 
 HOUR_S = 3600.0
 
@@ -37,16 +37,16 @@ def made(nodes: int = 3, *, threshold: int = 3, duration_s: int = 7200) -> Clust
     return cluster
 
 
-def end(cluster: Cluster, node: int, life: str, proof: Proof = "lease_over") -> None:
+def end(cluster: Cluster, node: int, life: str, proof: StopProof = "lease_over") -> None:
     record = MemberRecord(node=node, state="down", incarnation=f"{node}.{life}", proof=proof)
-    cluster.put(keys.member(node), record)
+    cluster.put(keys.member_key(node), record)
 
 
 def count(cluster: Cluster, wall_s: float) -> int:
     """Count failures as the coordinator does at that time. Return how many records it writes."""
     guards, writes = failure_count_transaction(cluster.view, wall_s, SharedOutageTracker())
     for write in writes:
-        cluster.put(write.key, decode(write.value, NodeFailures))
+        cluster.put(write.key, decode(write.value, NodeFailureHistory))
     assert bool(guards) == bool(writes)
     return len(writes)
 
@@ -66,7 +66,7 @@ def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duratio
     found = quarantine_of(cluster.view, 3, 3500.0)
     assert found is not None
     assert (found.failures, found.until_s) == (3, 3500.0 + 7200.0)
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.z"))
     for wall_s, out in ((3500.0, True), (10_699.0, True), (10_700.0, False), (1e9, False)):
         assert (barred_nodes(cluster.view, wall_s) == {3}) is out
     reason = admission_obstacle(cluster.view, 3, 3500.0)
@@ -80,7 +80,7 @@ def test_quarantine_follows_the_threshold_and_the_duration_that_are_set() -> Non
     fail(cluster, 3, 1.0, 2.0, 3.0, 4.0)
     assert barred_nodes(cluster.view, 4.0) == set()
     fail(cluster, 3, 5.0)
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.z"))
     assert [barred_nodes(cluster.view, wall_s) for wall_s in (5.0, 64.0, 65.0)] == [{3}, {3}, set()]
 
 
@@ -94,7 +94,7 @@ def test_failure_of_a_node_is_counted_only_once() -> None:
     cluster = made()
     end(cluster, 3, "a")
     guards, _ = failure_count_transaction(cluster.view, 5.0, SharedOutageTracker())
-    assert Unchanged(keys.member(3), cluster.view.authority.members[3].revision) in guards
+    assert KeyUnchanged(keys.member_key(3), cluster.view.authority.members[3].revision) in guards
     assert keys.COORDINATOR in {guard.key for guard in guards}
     assert count(cluster, 5.0) == 1
     assert count(cluster, 6.0) == 0
@@ -104,7 +104,7 @@ def test_failure_of_a_node_is_counted_only_once() -> None:
 def test_failed_node_is_not_admitted_before_its_failure_is_counted() -> None:
     """The next incarnation would overwrite the record that shows the failure."""
     cluster = made()
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     end(cluster, 3, "a")
     assert has_uncounted_failure(cluster.view, 3)
     assert barred_nodes(cluster.view, 0.0) == {3}
@@ -123,7 +123,7 @@ def test_clean_stop_does_not_count_as_a_failure() -> None:
 def test_quarantine_threshold_0_disables_the_quarantine() -> None:
     cluster = made(threshold=0)
     fail(cluster, 3, *map(float, range(10)))
-    assert failures_of(cluster.view, 3) == NodeFailures()
+    assert failures_of(cluster.view, 3) == NodeFailureHistory()
     assert quarantine_of(cluster.view, 3, 10.0) is None
 
 
@@ -131,7 +131,7 @@ def test_quarantine_ends_at_once_when_the_failures_are_cleared() -> None:
     cluster = made()
     fail(cluster, 3, 1.0, 2.0, 3.0)
     kept = failures_of(cluster.view, 3)
-    cluster.put(f"{keys.NODE_FAILURES}3", NodeFailures(last_counted=kept.last_counted))
+    cluster.put(f"{keys.NODE_FAILURES}3", NodeFailureHistory(last_counted=kept.last_counted))
     assert quarantine_of(cluster.view, 3, 3.0) is None
     assert count(cluster, 4.0) == 0, "what was cleared is not counted again"
 
@@ -139,7 +139,7 @@ def test_quarantine_ends_at_once_when_the_failures_are_cleared() -> None:
 def test_quarantined_node_is_admitted_if_the_quorum_needs_it() -> None:
     cluster = made()
     fail(cluster, 3, 1.0, 2.0, 3.0)
-    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
+    cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.z"))
     assert barred_nodes(cluster.view, 3.0) == {3}
     end(cluster, 2, "x", proof="released")
     assert is_quarantine_overridden(cluster.view, 3, 0.0)
@@ -149,7 +149,7 @@ def test_quarantined_node_is_admitted_if_the_quorum_needs_it() -> None:
 def test_node_of_a_two_node_cluster_is_never_kept_out() -> None:
     cluster = made(2)
     fail(cluster, 2, 1.0, 2.0, 3.0)
-    cluster.put(keys.join(2), JoinRequest(node=2, incarnation="2.z"))
+    cluster.put(keys.join_request_key(2), JoinRequest(node=2, incarnation="2.z"))
     assert barred_nodes(cluster.view, 3.0) == frozenset()
 
 

@@ -17,11 +17,17 @@ from quorate.core.membership.versions import ReleaseRange, incompatibility_reaso
 from quorate.model import keys
 from quorate.model.cluster.membership import JoinRequest
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.cluster.versions import LOWEST_RELEASE, OWN_SOFTWARE, RELEASE, VERSION, Software
+from quorate.model.cluster.versions import (
+    LOCAL_SOFTWARE_INFO,
+    MIN_COMPATIBLE_RELEASE,
+    PROTOCOL_RELEASE,
+    VERSION,
+    SoftwareInfo,
+)
 
 
-def runs(release: int, lowest: int) -> Software:
-    return Software(version=f"{release}.0", release=release, lowest_release=lowest)
+def runs(release: int, lowest: int) -> SoftwareInfo:
+    return SoftwareInfo(version=f"{release}.0", release=release, lowest_release=lowest)
 
 
 def made(*software: tuple[int, int], level: int = 1) -> Cluster:
@@ -33,15 +39,18 @@ def made(*software: tuple[int, int], level: int = 1) -> Cluster:
     )
     cluster.member(len(software) + 1, up=False)
     for node, (release, lowest) in enumerate(software, 1):
-        cluster.put(keys.status(node, "software"), runs(release, lowest))
+        cluster.put(keys.node_status_key(node, "software"), runs(release, lowest))
     return cluster
 
 
 def test_version_in_the_code_is_that_of_the_package() -> None:
     project = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text())["project"]
     assert project["version"] == VERSION
-    assert LOWEST_RELEASE <= RELEASE
-    assert Software(version=VERSION, release=RELEASE, lowest_release=LOWEST_RELEASE) == OWN_SOFTWARE
+    assert MIN_COMPATIBLE_RELEASE <= PROTOCOL_RELEASE
+    assert (
+        SoftwareInfo(version=VERSION, release=PROTOCOL_RELEASE, lowest_release=MIN_COMPATIBLE_RELEASE)
+        == LOCAL_SOFTWARE_INFO
+    )
 
 
 def test_cluster_works_with_the_releases_that_all_active_nodes_support() -> None:
@@ -71,7 +80,7 @@ def test_node_is_admitted_only_if_its_release_works_with_all_active_nodes(
     cluster = made(*active)
     node = len(active) + 1
     assert (incompatibility_reason(cluster.view, node, runs(*offered)) == "") is fits
-    cluster.put(keys.join(node), JoinRequest(node=node, incarnation="z", software=runs(*offered)))
+    cluster.put(keys.join_request_key(node), JoinRequest(node=node, incarnation="z", software=runs(*offered)))
     reason = admission_obstacle(cluster.view, node, 0.0)
     assert (reason is None) is fits
     assert reason is None or (reason.code == "software_incompatible" and reason.detail)
@@ -114,16 +123,16 @@ def admissions(cluster: Cluster, node: int) -> list[purposes.AdmitNode]:
 @pytest.mark.conformance("CF-05")
 def test_node_with_incompatible_software_is_not_admitted() -> None:
     cluster = made((1, 1))
-    cluster.put(keys.join(2), JoinRequest(node=2, incarnation="2.b", software=runs(3, 2)))
+    cluster.put(keys.join_request_key(2), JoinRequest(node=2, incarnation="2.b", software=runs(3, 2)))
     assert admissions(cluster, 2) == []
-    cluster.put(keys.join(2), JoinRequest(node=2, incarnation="2.b", software=runs(2, 1)))
+    cluster.put(keys.join_request_key(2), JoinRequest(node=2, incarnation="2.b", software=runs(2, 1)))
     assert admissions(cluster, 2)
 
 
 @pytest.mark.conformance("CF-04")
 def test_node_that_is_missing_in_the_configuration_is_not_admitted() -> None:
     cluster = made((1, 1))
-    cluster.put(keys.join(9), JoinRequest(node=9, incarnation="9.b"))
+    cluster.put(keys.join_request_key(9), JoinRequest(node=9, incarnation="9.b"))
     assert admissions(cluster, 9) == []
 
 

@@ -19,7 +19,7 @@ from quorate.core.network.discovery import (
 )
 from quorate.model import keys
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec
+from quorate.model.cluster.topology import AdapterStatus, NetworkSpec, NodeAdaptersStatus
 
 CLUSTER = "3b6bb8b8-0000-4000-8000-000000000001"
 
@@ -35,7 +35,10 @@ def cluster(nodes: int = 3, **spec: object) -> Cluster:
 def report(cluster: Cluster, node: int, **cards: str) -> None:
     """Report network interfaces by name, each with its addresses separated by spaces."""
     adapters = tuple(AdapterStatus(name=name, addresses=tuple(text.split())) for name, text in cards.items())
-    cluster.put(keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=adapters))
+    cluster.put(
+        keys.node_status_key(node, "adapters"),
+        NodeAdaptersStatus(node=node, incarnation=f"{node}.a", adapters=adapters),
+    )
 
 
 def adopt(cluster: Cluster) -> DiscoveryResult:

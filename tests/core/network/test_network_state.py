@@ -12,7 +12,7 @@ from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
+from quorate.model.cluster.topology import AdapterStatus, HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 from quorate.model.records import Put
 from quorate.node.service.decisions.node_status import report_paths
 
@@ -31,10 +31,13 @@ def cluster(rows: str, *, down: str = "", no_link: str = "", role: str = "both")
     for node, word in enumerate(words, start=1):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
         card = AdapterStatus(name="eth0", has_link=str(node) not in no_link, addresses=(f"10.77.1.{node}/24",))
-        made.put(keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=(card,)))
+        made.put(
+            keys.node_status_key(node, "adapters"),
+            NodeAdaptersStatus(node=node, incarnation=f"{node}.a", adapters=(card,)),
+        )
         if word != "?":
             heard = tuple(int(digit) for digit in word if digit.isdigit())
-            made.put(keys.status(node, "paths"), paths_report(node, {"net": heard}, len(words)))
+            made.put(keys.node_status_key(node, "paths"), paths_report(node, {"net": heard}, len(words)))
         made.member(node, up=str(node) not in down)
     return network_status(made.view, network)
 
@@ -90,7 +93,7 @@ def test_reports_of_a_previous_incarnation_do_not_change_the_state_of_a_network(
     made.put(keys.SPEC_NETWORK + "net", NETWORK)
     for node in (1, 2):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
-        made.put(keys.status(node, "paths"), paths_report(node, {"net": ()}, 2))
+        made.put(keys.node_status_key(node, "paths"), paths_report(node, {"net": ()}, 2))
     assert words(network_status(made.view, NETWORK)) == "down failed failed"
     made.member(1, incarnation_id="b")
     made.member(2, incarnation_id="b")
@@ -111,7 +114,7 @@ def test_report_from_before_the_return_of_a_node_does_not_partition_the_network(
             assert request is not None
             (write,) = request.writes
             assert isinstance(write, Put)
-            made.put(write.key, decode(write.value, PathsStatus, write.key))
+            made.put(write.key, decode(write.value, HeartbeatPathsStatus, write.key))
 
     made.member(3, up=False)
     report_without_node_3()

@@ -11,9 +11,9 @@ from quorate.core.quorum.member_rollback import (
     decide_member_start,
     rollback_requiring_stop,
 )
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 
-OWN = MemberLog("a1", 100)
+OWN = RaftLogPosition("a1", 100)
 OTHERS = (2, 3)
 
 
@@ -34,8 +34,8 @@ def answer(
         up=up,
         acting=False,
         silent=silent,
-        seen_log=MemberLog(of, saw) if saw else None,
-        log=MemberLog(f"b{node}", log) if log else None,
+        seen_log=RaftLogPosition(of, saw) if saw else None,
+        log=RaftLogPosition(f"b{node}", log) if log else None,
         log_in_use=log > 0,
         refuses=refuses,
     )
@@ -69,7 +69,7 @@ def test_report_of_a_node_that_is_silent_now_does_not_count() -> None:
 
 
 def test_database_member_does_not_start_before_a_voter_with_an_older_disk_stops() -> None:
-    seen = {2: MemberLog("b2", 50)}
+    seen = {2: RaftLogPosition("b2", 50)}
     assert decide_member_start(OWN, [answer(2, log=40), answer(3)], seen, OTHERS, RESPONSE_TIMEOUT_S) == DelayStart(
         older=(2,)
     )
@@ -102,13 +102,13 @@ def test_a_running_member_with_an_older_disk_goes_on_if_the_majority_needs_it() 
 
 
 def test_a_member_does_not_join_a_majority_that_lacks_its_changes() -> None:
-    seen = {2: MemberLog("b2", 50)}
+    seen = {2: RaftLogPosition("b2", 50)}
     heard = [running(2, log=40), running(3)]
     assert decide_member_start(OWN, heard, seen, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayStart(older=(2,))
     assert decide_member_start(OWN, heard, seen, OTHERS, RESPONSE_TIMEOUT_S) == LogAheadOfCluster(of=(2,))
 
 
 def test_member_waits_until_a_member_with_an_older_disk_has_left_the_majority() -> None:
-    seen = {2: MemberLog("b2", 50)}
+    seen = {2: RaftLogPosition("b2", 50)}
     heard = [running(2, log=40), running(3), running(4), running(5)]
     assert decide_member_start(OWN, heard, seen, (2, 3, 4, 5), RESPONSE_TIMEOUT_S) == DelayStart(older=(2,))

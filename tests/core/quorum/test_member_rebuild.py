@@ -9,7 +9,7 @@ from quorate.core.network.discovery import is_other_machine
 from quorate.core.quorum.member_rebuild import DUPLICATE_NODE_DETECTION_S, rebuild_obstacle
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, PathsStatus
+from quorate.model.cluster.topology import AdapterStatus, HeartbeatPathsStatus, NodeAdaptersStatus
 
 NOW_S = 5000.0
 
@@ -20,7 +20,7 @@ def cluster() -> Cluster:
     made = Cluster(3)
     for node in (1, 2, 3):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
-    made.put(keys.status(3, "adapters"), AdaptersStatus(node=3, incarnation="3.a"))
+    made.put(keys.node_status_key(3, "adapters"), NodeAdaptersStatus(node=3, incarnation="3.a"))
     return made
 
 
@@ -39,14 +39,14 @@ def test_copy_of_a_machine_does_not_rebuild_the_database_member_of_the_original(
 
 
 def test_database_member_is_not_rebuilt_while_two_machines_claim_its_node(cluster: Cluster) -> None:
-    cluster.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", duplicate_nodes=(3,)))
+    cluster.put(keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a", duplicate_nodes=(3,)))
     assert violation(cluster) == "two machines use the identity of this node"
 
 
 def test_member_is_not_rebuilt_within_a_minute_after_another_machine_became_its_node(cluster: Cluster) -> None:
     for ago_s, allowed in ((1.0, False), (DUPLICATE_NODE_DETECTION_S - 1.0, False), (DUPLICATE_NODE_DETECTION_S, True)):
-        status = AdaptersStatus(node=3, incarnation="3.a", other_machine_at_s=NOW_S - ago_s)
-        cluster.put(keys.status(3, "adapters"), status)
+        status = NodeAdaptersStatus(node=3, incarnation="3.a", other_machine_at_s=NOW_S - ago_s)
+        cluster.put(keys.node_status_key(3, "adapters"), status)
         assert (violation(cluster) == "") == allowed
 
 

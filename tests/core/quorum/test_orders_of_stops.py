@@ -22,16 +22,16 @@ from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec, QuorumStatus
-from quorate.model.quorum.light_witness import BOTH, next_record
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec, QuorumStorageStatus
+from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, next_witness_record
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.voters import _nodes_losing_vote
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.setup.force_quorum_plan import plan_forcing
 
-WITNESS = QUORUM_VOTER
+WITNESS = QUORUM_RESOURCE_VOTER_ID
 CLUSTERS = {
     "three nodes": (3, QuorumSpec()),
     "three static votes": (3, QuorumSpec(dynamic_votes=False)),
@@ -69,8 +69,8 @@ class State(LocalValue):
             NodeSpec(node=n, name=f"n{n}", fabric_address=f"10.0.0.{n}", votes=int(n in voters)) for n in self.nodes
         )
 
-    def log(self, node: int) -> MemberLog:
-        return MemberLog(str(node), self.newness[node - 1])
+    def log(self, node: int) -> RaftLogPosition:
+        return RaftLogPosition(str(node), self.newness[node - 1])
 
     def heard_by(self, node: int) -> tuple[Heard, ...]:
         led = {other: self.works and other in self.voters for other in self.current - {node}}
@@ -92,8 +92,8 @@ def voters_after_stop(state: State, node: int) -> frozenset[int]:
     made.put(keys.SPEC_QUORUM, state.quorum)
     has_witness = WITNESS in state.running
     made.put(
-        keys.status(node, "quorum"),
-        QuorumStatus(incarnation=f"{node}.a", controls_storage=has_witness, runs=has_witness),
+        keys.node_status_key(node, "quorum"),
+        QuorumStorageStatus(incarnation=f"{node}.a", controls_storage=has_witness, runs=has_witness),
     )
     while True:
         for spec in state.specs(voters):
@@ -120,7 +120,9 @@ def voters_after_stop(state: State, node: int) -> frozenset[int]:
 
 
 def wins_light_witness(state: State, node: int) -> bool:
-    record = next_record(None, 0, cluster="c", holder=BOTH if len(state.voters) == 2 else min(state.voters), claim="")
+    record = next_witness_record(
+        None, 0, cluster="c", holder=HOLDER_EITHER_NODE if len(state.voters) == 2 else min(state.voters), claim=""
+    )
     inputs = WitnessInputs(
         node,
         record,

@@ -10,12 +10,12 @@ from quorate.core.quorum.light_witness_view import has_head_start
 from quorate.core.quorum.outlook import storage_problem
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus, StorageKind
-from quorate.model.quorum.light_witness import BOTH, LightRecord
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageKind, QuorumStorageStatus
+from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, LightWitnessRecord
 
-HOLDS = QuorumStatus(incarnation="1.a", controls_storage=True, runs=True, seen_holder=1)
-SEES = QuorumStatus(incarnation="2.a", seen_holder=1)
-RUNS = QuorumStatus(incarnation="1.a", runs=True)
+HOLDS = QuorumStorageStatus(incarnation="1.a", controls_storage=True, runs=True, seen_holder=1)
+SEES = QuorumStorageStatus(incarnation="2.a", seen_holder=1)
+RUNS = QuorumStorageStatus(incarnation="1.a", runs=True)
 UNREACHED = replace(SEES, reached=False, problem="timed out")
 
 
@@ -41,12 +41,12 @@ UNREACHED = replace(SEES, reached=False, problem="timed out")
     ],
 )
 def test_problem_of_the_storage_follows_from_the_reports_of_all_nodes(
-    kind: StorageKind, first: QuorumStatus, second: QuorumStatus, problem: str
+    kind: QuorumStorageKind, first: QuorumStorageStatus, second: QuorumStorageStatus, problem: str
 ) -> None:
     cluster = Cluster(2)
     cluster.put(keys.SPEC_QUORUM, QuorumSpec(kind=kind, path="somewhere"))
-    cluster.put(keys.status(1, "quorum"), first)
-    cluster.put(keys.status(2, "quorum"), second)
+    cluster.put(keys.node_status_key(1, "quorum"), first)
+    cluster.put(keys.node_status_key(2, "quorum"), second)
     assert storage_problem(cluster.view) == problem
 
 
@@ -59,13 +59,13 @@ def test_node_without_groups_lets_the_owner_of_groups_ask_the_witness_first() ->
 
 
 def test_other_vote_is_removed_only_if_the_witness_certainly_names_this_node() -> None:
-    record = LightRecord(cluster="c", generation=2, holder=1, claim="x")
+    record = LightWitnessRecord(cluster="c", generation=2, holder=1, claim="x")
     now = WitnessInputs(1, record, seen=2, reached=True, leads=True, silent_s=0.0, head_start=True, voters="both")
     assert may_remove_other_vote(now)
     for other in (
         replace(now, record=None),
         replace(now, record=replace(record, holder=2)),
-        replace(now, record=replace(record, holder=BOTH)),
+        replace(now, record=replace(record, holder=HOLDER_EITHER_NODE)),
         replace(now, doubt=True),
         replace(now, leads=False),
         replace(now, voters="other"),

@@ -8,7 +8,7 @@ from in_memory.small_views import Cluster
 from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec, QuorumStatus
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec, QuorumStorageStatus
 
 
 def voting(count: int, *, down: tuple[int, ...] = (), stopping: tuple[int, ...] = ()) -> Cluster:
@@ -69,8 +69,9 @@ def test_two_stopping_nodes_do_not_leave_the_database_to_their_witness_host() ->
     two = voting(2, stopping=(1, 2), down=(1,))
     two.put(keys.SPEC_QUORUM, QuorumSpec(model="node_and_disk_majority", kind="witness", path="w:7422", votes=1))
     two.put(
-        keys.status(2, "quorum"), QuorumStatus(incarnation=two.view.authority.up()[2].record.incarnation, runs=True)
+        keys.node_status_key(2, "quorum"),
+        QuorumStorageStatus(incarnation=two.view.authority.up()[2].record.incarnation, runs=True),
     )
-    assert two.view.voters_up() == {2, QUORUM_VOTER}
+    assert two.view.voters_up() == {2, QUORUM_RESOURCE_VOTER_ID}
 
     assert not any(is_giving_up_vote(two.view, node) for node in (1, 2))

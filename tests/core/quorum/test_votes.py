@@ -29,7 +29,7 @@ from quorate.core.quorum.votes import (
     removable_voters,
 )
 from quorate.model.base import replace
-from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 
 def survives(voters: frozenset[int], up: frozenset[int], count: int) -> bool:
@@ -112,15 +112,15 @@ class Store:
     @property
     def up(self) -> frozenset[int]:
         up = {node for node, vote in self.picture.nodes.items() if vote.up}
-        return frozenset(up | ({QUORUM_VOTER} if self.picture.runs else set()))
+        return frozenset(up | ({QUORUM_RESOURCE_VOTER_ID} if self.picture.runs else set()))
 
     def recorded(self) -> tuple[frozenset[int], frozenset[int]]:
         """Return the recorded voters and the pending ones."""
         picture = self.picture
         has = {node for node, vote in picture.nodes.items() if vote.votes}
         pending = {node for node, vote in picture.nodes.items() if vote.pending}
-        has |= {QUORUM_VOTER} if picture.quorum_votes else set()
-        pending |= {QUORUM_VOTER} if picture.quorum_pending else set()
+        has |= {QUORUM_RESOURCE_VOTER_ID} if picture.quorum_votes else set()
+        pending |= {QUORUM_RESOURCE_VOTER_ID} if picture.quorum_pending else set()
         return frozenset(has), frozenset(pending)
 
     def take(self, step: VoteStep) -> None:
@@ -129,7 +129,9 @@ class Store:
         match step:
             case AddQuorumMember():
                 self.next_id += 1
-                self.change(members=(*picture.members, StoreMember(self.next_id, QUORUM_VOTER, learner=True)))
+                self.change(
+                    members=(*picture.members, StoreMember(self.next_id, QUORUM_RESOURCE_VOTER_ID, learner=True))
+                )
             case PromoteLearner(id=member):
                 assert picture.runs
                 self._members(lambda m: replace(m, learner=False) if m.id == member else m)
@@ -214,7 +216,7 @@ def test_two_nodes_with_a_quorum_resource_always_keep_all_three_votes() -> None:
 
 def test_quorum_member_moves_to_the_node_that_controls_the_storage() -> None:
     store = two_nodes_and_disk()
-    members = tuple(replace(m, in_place=m.voter != QUORUM_VOTER) for m in store.picture.members)
+    members = tuple(replace(m, in_place=m.voter != QUORUM_RESOURCE_VOTER_ID) for m in store.picture.members)
     store.change(placed=True, members=members)
     assert [type(step) for step in store.settle()] == [MoveQuorumMember]
 
@@ -261,7 +263,7 @@ def test_nodes_keep_their_votes_until_the_disk_of_model_disk_only_is_available()
 
 def test_quorum_resource_that_lost_its_data_is_replaced() -> None:
     store = two_nodes_and_disk()
-    previous = next(member.id for member in store.picture.members if member.voter == QUORUM_VOTER)
+    previous = next(member.id for member in store.picture.members if member.voter == QUORUM_RESOURCE_VOTER_ID)
     store.change(lacks_data=True, runs=False)
     store.take(next_vote_step(store.picture) or VoteWait(""))  # recorded as pending
     store.take(next_vote_step(store.picture) or VoteWait(""))  # removed
@@ -278,7 +280,7 @@ def test_learner_of_the_quorum_resource_that_lost_its_data_is_replaced() -> None
     store.change(model="node_and_disk_majority", storage=True, placed=True)
     store.take(next_vote_step(store.picture) or VoteWait(""))  # announced
     store.take(next_vote_step(store.picture) or VoteWait(""))  # recorded as pending
-    learner = next(member.id for member in store.picture.members if member.voter == QUORUM_VOTER)
+    learner = next(member.id for member in store.picture.members if member.voter == QUORUM_RESOURCE_VOTER_ID)
     store.change(lacks_data=True, runs=False)
     store.take(next_vote_step(store.picture) or VoteWait(""))
     assert store.removed == [learner]
@@ -305,13 +307,13 @@ def test_learner_is_replaced_if_another_node_takes_its_storage() -> None:
     store.change(model="node_and_disk_majority", storage=True, placed=True)
     store.take(next_vote_step(store.picture) or VoteWait(""))  # announced
     store.take(next_vote_step(store.picture) or VoteWait(""))  # recorded as pending
-    learner = next(member for member in store.picture.members if member.voter == QUORUM_VOTER)
-    others = tuple(member for member in store.picture.members if member.voter != QUORUM_VOTER)
+    learner = next(member for member in store.picture.members if member.voter == QUORUM_RESOURCE_VOTER_ID)
+    others = tuple(member for member in store.picture.members if member.voter != QUORUM_RESOURCE_VOTER_ID)
     store.change(members=(*others, replace(learner, in_place=False)))
     store.change(runs=True)
     store.settle()
     assert store.removed == [learner.id]
-    assert store.voters == {QUORUM_VOTER, 1, 2}
+    assert store.voters == {QUORUM_RESOURCE_VOTER_ID, 1, 2}
 
 
 @pytest.mark.conformance("QU-17")
@@ -405,7 +407,7 @@ def test_changes_of_votes_never_cost_the_majority_whatever_happens(seed: int) ->
     if has_majority(store.voters, store.up):
         wanted = {node for node in store.picture.nodes if may_vote(node, store.picture)}
         if store.picture.model != "node_majority":
-            wanted.add(QUORUM_VOTER)
+            wanted.add(QUORUM_RESOURCE_VOTER_ID)
         assert store.voters == wanted
 
 

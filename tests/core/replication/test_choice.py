@@ -14,15 +14,15 @@ from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.resources.replication import (
     CommitQuorum,
     DurabilityRecord,
-    Position,
     ReplicaStatus,
+    ReplicationPosition,
     ReplicationRecord,
 )
 
 A, B, C = 1, 2, 3
 
 
-def at(generation: int, order: int) -> Position:
+def at(generation: int, order: int) -> ReplicationPosition:
     return generation, order
 
 

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from quorate.model.base import MutableState
 from quorate.model.problems import Problem
-from quorate.model.quorum.light_witness import LightRecord
+from quorate.model.quorum.light_witness import LightWitnessRecord
 from quorate.ports.light_witness import WitnessLost
 
 
 class MemoryWitness(MutableState):
     """A light witness in memory, and the nodes that cannot reach it."""
 
-    record: LightRecord | None = None
+    record: LightWitnessRecord | None = None
     cut_off: set[int] = set()
     lose_answers: set[int] = set()
     """The nodes whose next `swap` is executed, but which get no answer to it."""
@@ -36,12 +36,12 @@ class MemoryWitnessAccess:
         self._answer()
         return ()
 
-    async def read(self) -> LightRecord | None:
+    async def read(self) -> LightWitnessRecord | None:
         """See `LightWitness.read`."""
         self._answer()
         return self._witness.record
 
-    async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
+    async def swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
         """See `LightWitness.swap`."""
         self._answer()
         if self._witness.record != expected:

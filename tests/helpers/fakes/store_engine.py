@@ -18,15 +18,15 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Sequence
 
 from quorate.model.records import (
-    Absent,
     CommitResult,
-    Equals,
     Guard,
+    KeyAbsent,
+    KeyUnchanged,
     KeyValue,
-    Position,
     Put,
+    StorePosition,
     StoreSnapshot,
-    Unchanged,
+    ValueEquals,
     WatchBatch,
     WatchEvent,
     Write,
@@ -57,9 +57,9 @@ class MemoryEngine:
         self._history: list[WatchBatch] = []  # one batch per revision that is still kept, oldest first
 
     @property
-    def position(self) -> Position:
+    def position(self) -> StorePosition:
         """The position of the newest revision in the history."""
-        return Position(self.generation, self.revision)
+        return StorePosition(self.generation, self.revision)
 
     def read(self, keys: Sequence[str] = (), prefixes: Sequence[str] = ()) -> StoreSnapshot:
         """Return all requested items that exist, each once, sorted by key. The prefix "" means all keys."""
@@ -121,11 +121,11 @@ class MemoryEngine:
     def _holds(self, guard: Guard) -> bool:
         item = self._items.get(guard.key)
         match guard:
-            case Absent():
+            case KeyAbsent():
                 return item is None
-            case Unchanged(mod_revision=mod_revision):
+            case KeyUnchanged(mod_revision=mod_revision):
                 return item is not None and item.mod_revision == mod_revision
-            case Equals(value=value):
+            case ValueEquals(value=value):
                 return item is not None and item.value == value
 
     def _apply(self, write: Write, revision: int) -> WatchEvent | None:
@@ -152,6 +152,6 @@ class MemoryEngine:
         if len(set(put)) != len(put) or deleted.intersection(put):
             raise StoreRefused("a key is written twice in one transaction")
         size = sum(len(part.key.encode()) for part in (*guards, *writes))
-        size += sum(len(part.value) for part in (*guards, *writes) if isinstance(part, Put | Equals))
+        size += sum(len(part.value) for part in (*guards, *writes) if isinstance(part, Put | ValueEquals))
         if size > MAX_REQUEST_BYTES:
             raise StoreRefused(f"a transaction of {size} bytes, more than {MAX_REQUEST_BYTES}")

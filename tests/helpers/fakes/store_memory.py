@@ -16,7 +16,7 @@ from enum import Enum
 
 from fakes.store_engine import MemoryEngine
 from quorate.model.base import LocalValue
-from quorate.model.records import CommitResult, Guard, Position, Put, StoreSnapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, Put, StorePosition, StoreSnapshot, WatchBatch, Write
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreUnavailable
 
 __all__ = ["Call", "Fault", "MemoryClient", "MemoryEngine", "MemoryStore", "Script"]
@@ -213,7 +213,7 @@ class MemoryClient:
         engine = self._store.engine
         waker = asyncio.Event()
         self._wakers.add(waker)
-        position = Position(engine.generation, after_revision)
+        position = StorePosition(engine.generation, after_revision)
         try:
             while True:
                 waker.clear()

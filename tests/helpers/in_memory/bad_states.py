@@ -22,7 +22,7 @@ async def _report(world: NodeInMemory, state: ResourceState, detail: str) -> Non
     site = next(one for one in world.view.resources_of[group].values() if one.name == "site")
     status = ResourceStatus(state=state, detail=detail, last_failure=detail, exhausted=True, restarts=3, failures=4)
     known = world.view.facts[1, group].record
-    await world.put((keys.status_group(1, group), replace(known, resources={**known.resources, site.id: status})))
+    await world.put((keys.group_status_key(1, group), replace(known, resources={**known.resources, site.id: status})))
     directory = world.signer._file_paths.log
     directory.mkdir(parents=True, exist_ok=True)
     lines = ({"timestamp": world.wall_time(), "level": "info", "resource": site.id, "text": text} for text in LOG)
@@ -32,7 +32,7 @@ async def _report(world: NodeInMemory, state: ResourceState, detail: str) -> Non
 
 async def _down(world: NodeInMemory, node: int) -> None:
     record = MemberRecord(node=node, state="down", incarnation=f"{node}.a", proof="lease_over")
-    await world.put((keys.member(node), record))
+    await world.put((keys.member_key(node), record))
 
 
 async def _to_node2(world: NodeInMemory) -> None:

@@ -25,9 +25,9 @@ from quorate.control.cluster.sessions import set_password
 from quorate.control.groups.group import start_group
 from quorate.control.local_time import month_and_end_at
 from quorate.model import keys
-from quorate.model.cluster.drills import Drill, DrilledGroup
-from quorate.model.monitoring.alerts import Alert, Delivery
-from quorate.model.monitoring.availability import CauseTotal, GroupAvailability
+from quorate.model.cluster.drills import Drill, DrillDowntime
+from quorate.model.monitoring.alerts import Alert, AlertDeliveryState
+from quorate.model.monitoring.availability import DowntimeTotals, GroupAvailability
 from quorate.node.config.paths import FilePaths
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.web.app import Console
@@ -97,15 +97,15 @@ async def add_past(world: NodeInMemory) -> None:
     alert = Alert(
         id="1", kind="group_not_online", severity="error", subject="group.web", what="group web is not online",
         next_step="see the reason: quorate explain group web", began_s=now_s - 90,
-        deliveries={"ops": Delivery(tries=3, problem="no answer")},
+        deliveries={"ops": AlertDeliveryState(tries=3, problem="no answer")},
     )  # fmt: skip
     drill = Drill(
         id="01A", kind="kill", node=2, author="ann", requested_s=now_s - 900, state="succeeded", began_s=now_s - 890,
-        ended_s=now_s - 872, groups=(DrilledGroup(name="web", away_ms=2300),),
+        ended_s=now_s - 872, groups=(DrillDowntime(name="web", downtime_ms=2300),),
     )  # fmt: skip
     running = Drill(id="01B", kind="drain", node=3, author="ann", requested_s=now_s - 9, state="running")
     month, _ = month_and_end_at(UTC, now_s)
-    lost = {"node_failure": CauseTotal(number=2, total_s=90, longest_s=60)}
+    lost = {"node_failure": DowntimeTotals(number=2, total_s=90, longest_s=60)}
     worked = GroupAvailability(first_s=now_s - 90_000, months={month: lost})  # type: ignore[dict-item]
     await world.put(
         (f"{keys.ALERT}1", alert),

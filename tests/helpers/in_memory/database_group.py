@@ -52,7 +52,7 @@ class DatabaseGroup:
         """Change these fields in the report of a replica."""
         known = self.world.view.replicas.get(self.spec.id, {}).get(node)
         status = known.record if known is not None else ReplicaStatus(incarnation=f"{node}.a", data="d", complete=True)
-        await self.world.put((keys.status_replica(node, self.spec.id), replace(status, **fields)))
+        await self.world.put((keys.replica_status_key(node, self.spec.id), replace(status, **fields)))
 
     async def details(self, node: int, **fields: Any) -> None:
         """Let a replica report these details, and no others."""

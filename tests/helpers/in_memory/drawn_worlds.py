@@ -20,11 +20,11 @@ from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeIntent, NodeSpec
-from quorate.model.records import Position, Put, WatchEvent
+from quorate.model.records import Put, StorePosition, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,
+    GroupMoveRequest,
     GroupStatus,
-    Move,
     Reason,
     ResourceState,
     ResourceStatus,
@@ -192,7 +192,7 @@ def run_until_settled(cluster: Cluster, chance: random.Random | None = None) -> 
                 assert isinstance(write, Put)
                 cluster.revision += 1
                 change = WatchEvent(write.key, write.value, cluster.revision)
-                view.apply(Position(1, cluster.revision), [change])
+                view.apply(StorePosition(1, cluster.revision), [change])
             for one in decided:
                 known = before.get(one.assignment.group)
                 history += assignment_events(known.record if known is not None else None, one.assignment)
@@ -244,7 +244,7 @@ def remove_stopping_nodes(cluster: Cluster, history: list[Event]) -> bool:
                 up = tuple(sorted(r for r, f in status.resources.items() if f.state == "online"))
                 history += [Event(group, "stop", node, node, up)] if up else []
         cluster.put(
-            keys.member(node), MemberRecord(node=node, state="down", incarnation=incarnation_id, proof="released")
+            keys.member_key(node), MemberRecord(node=node, state="down", incarnation=incarnation_id, proof="released")
         )
     return bool(stopping_nodes) and has_majority(view)
 
@@ -293,7 +293,7 @@ def run_owners(cluster: Cluster, chance: random.Random | None = None) -> list[Ev
             found.append(Event(group, "stop", now.owner, now.owner, tuple(sorted(ran - runs))))
         if runs - ran:
             found.append(Event(group, "start", now.owner, now.owner, tuple(sorted(runs - ran))))
-        cluster.put(keys.status_group(now.owner, group), status)
+        cluster.put(keys.group_status_key(now.owner, group), status)
     return found
 
 
@@ -310,7 +310,7 @@ def planned_writes(world: World, cluster: Cluster) -> list[tuple[str, Value | No
         case "stop":
             return [(intent_key, NodeIntent(stopping=True))]
         case "move" | "best":
-            move = Move(id="m", to=world.node if world.change == "move" else 0)
+            move = GroupMoveRequest(id="m", to=world.node if world.change == "move" else 0)
             return [(key, replace(intent, move=move))]
         case "online" | "offline":
             on = world.change == "online"
@@ -326,7 +326,7 @@ def planned_writes(world: World, cluster: Cluster) -> list[tuple[str, Value | No
             name = f"{group}a"
             return [(keys.SPEC_RESOURCE + name, replace(view.resources[name].record, possible_owners=(world.node,)))]
         case "delete":
-            statuses = [keys.status_group(node, of) for node, of in view.facts if of == group]
+            statuses = [keys.group_status_key(node, of) for node, of in view.facts if of == group]
             deleted_keys = (keys.SPEC_RESOURCE + f"{group}a", keys.SPEC_RESOURCE + f"{group}b", keys.SPEC_GROUP + group)
             return [(one, None) for one in (*deleted_keys, key, keys.ASSIGNMENT + group, *statuses)]
         case "limit":
@@ -335,11 +335,11 @@ def planned_writes(world: World, cluster: Cluster) -> list[tuple[str, Value | No
             if not world.late:
                 return []
             record = MemberRecord(node=world.late, state="up", incarnation=f"{world.late}.b")
-            return [(keys.member(world.late), record)]
+            return [(keys.member_key(world.late), record)]
         case _:
             incarnation_id = view.authority.members[world.node].record.incarnation
             lost = MemberRecord(node=world.node, state="down", incarnation=incarnation_id, proof="lease_over")
-            return [(keys.member(world.node), lost)]
+            return [(keys.member_key(world.node), lost)]
 
 
 def bytes_of(writes: Iterable[tuple[str, Value | None]]) -> list[tuple[str, bytes | None]]:
@@ -351,7 +351,7 @@ def write_all(cluster: Cluster, writes: Iterable[tuple[str, Value | None]]) -> N
     """Write them in one transaction."""
     cluster.revision += 1
     made = [WatchEvent(key, value, cluster.revision) for key, value in bytes_of(writes)]
-    cluster.view.apply(Position(1, cluster.revision), made)
+    cluster.view.apply(StorePosition(1, cluster.revision), made)
 
 
 def final_states(view: ClusterView) -> dict[str, tuple[str, int, bool]]:

@@ -7,7 +7,7 @@ from in_memory.small_views import paths_report
 
 from quorate.core.network.paths import PathState
 from quorate.model import keys
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec
+from quorate.model.cluster.topology import AdapterStatus, NetworkSpec, NodeAdaptersStatus
 
 
 async def add_networks(world: NodeInMemory) -> None:
@@ -23,8 +23,11 @@ async def add_networks(world: NodeInMemory) -> None:
         heard = {"a": others, "b": (2,) if node == 1 else others}
         cards = tuple(AdapterStatus(name=f"eth{n - 1}", addresses=(f"127.0.{n}.{node}/24",)) for n in (1, 2))
         await world.put(
-            (keys.status(node, "paths"), paths_report(node, heard, 3)),
-            (keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards)),
+            (keys.node_status_key(node, "paths"), paths_report(node, heard, 3)),
+            (
+                keys.node_status_key(node, "adapters"),
+                NodeAdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards),
+            ),
         )
     world.path_states = (
         *(PathState(node, "a", True, 10, 250, expected=50, missing=0) for node in (2, 3)),

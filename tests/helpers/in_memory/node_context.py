@@ -13,7 +13,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.records import Position, WatchEvent
+from quorate.model.records import StorePosition, WatchEvent
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
@@ -52,13 +52,13 @@ class SmallNode:
 
     def know(self, key: str, value: Value) -> None:
         self._revision += 1
-        self.context.view.apply(Position(1, self._revision), [WatchEvent(key, encode(value), self._revision)])
+        self.context.view.apply(StorePosition(1, self._revision), [WatchEvent(key, encode(value), self._revision)])
 
     async def follow(self) -> None:
         """Let the replica follow the database, until cancelled."""
         async for batch in self.context.store.watch("", after_revision=self.memory.engine.revision):
-            self.context.view.apply(Position(1, batch.position.revision + 1000), batch.changes)
+            self.context.view.apply(StorePosition(1, batch.position.revision + 1000), batch.changes)
 
     def member(self, node: int, *, up: bool = True) -> None:
-        self.know(keys.member(node), MemberRecord(node=node, state="up" if up else "down", incarnation=f"{node}.a"))
+        self.know(keys.member_key(node), MemberRecord(node=node, state="up" if up else "down", incarnation=f"{node}.a"))
         self.know(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}"))

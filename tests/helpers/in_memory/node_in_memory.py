@@ -36,9 +36,9 @@ from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.cluster.versions import RELEASE
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.problems import Problem
-from quorate.model.quorum.configuration import StorageKind
+from quorate.model.quorum.configuration import QuorumStorageKind
 from quorate.model.records import Delete, Put
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, ResourceStatus, should_be_online
@@ -129,7 +129,7 @@ class NodeInMemory:
     def store_problems(self) -> tuple[Problem, ...]:
         return self.store_complaints
 
-    async def check_storage(self, kind: StorageKind, path: str) -> tuple[Problem, ...]:
+    async def check_storage(self, kind: QuorumStorageKind, path: str) -> tuple[Problem, ...]:
         del kind
         return self.storage_complaints.get(path, ())
 
@@ -220,7 +220,7 @@ class NodeInMemory:
         for node in range(1, nodes + 1):
             known = replace(node_spec(node), public_key=self.public_key if node == 1 else "")
             records.append((f"{keys.SPEC_NODE}{node}", known))
-            records.append((keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a")))
+            records.append((keys.member_key(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a")))
         records.append((keys.COORDINATOR, CoordinatorRecord(node=1, epoch=1)))
         await self.put(*records)
 
@@ -249,7 +249,7 @@ class NodeInMemory:
             resources={ids[name]: ResourceStatus(state=state) for name, state in states.items()},
             **{"intent": intent.revision if intent is not None else 0, **fields},  # type: ignore[arg-type]
         )
-        await self.put((keys.status_group(assignment.owner, group_id), status))
+        await self.put((keys.group_status_key(assignment.owner, group_id), status))
 
     async def report_desired_states(self, group: str) -> None:
         """Report every resource in its desired state, as the owner would do in the end."""
@@ -272,7 +272,7 @@ def cluster_spec(nodes: int = 3) -> ClusterSpec:
         networks={"a": "127.0.1.0/24", "b": "127.0.2.0/24"},
         fabric_prefix="100.64.9.0/24",
         next_node=nodes + 1,
-        functional_level=RELEASE,
+        functional_level=PROTOCOL_RELEASE,
     )
 
 

@@ -11,8 +11,8 @@ from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
-from quorate.model.cluster.topology import PathsStatus
-from quorate.model.records import Position, WatchEvent
+from quorate.model.cluster.topology import HeartbeatPathsStatus
+from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
@@ -39,7 +39,7 @@ class Cluster:
         """Write one key."""
         self.revision += 1
         change = WatchEvent(key, encode(value), self.revision)
-        self.view.apply(Position(1, self.revision), [change])
+        self.view.apply(StorePosition(1, self.revision), [change])
 
     def member(self, node: int, *, up: bool = True, incarnation_id: str = "a") -> None:
         """Record that a node is up or down."""
@@ -49,7 +49,7 @@ class Cluster:
             incarnation=f"{node}.{incarnation_id}",
             proof="" if up else "lease_over",
         )
-        self.put(keys.member(node), record)
+        self.put(keys.member_key(node), record)
 
     def node(self, node: int, **intent: object) -> None:
         """Write the intent for a node."""
@@ -98,7 +98,7 @@ class Cluster:
             stopped=stopped,
             gives_up=gives_up,
         )
-        self.put(keys.status_group(now.owner, group), made)
+        self.put(keys.group_status_key(now.owner, group), made)
 
     def decide(self, group: str = "g", wall_s: float = 1000.0) -> Decision | None:
         """Return what the coordinator decides about the group now, or None."""
@@ -118,8 +118,8 @@ class Cluster:
         return decision.assignment
 
 
-def paths_report(node: int, heard: dict[str, tuple[int, ...]], nodes: int) -> PathsStatus:
+def paths_report(node: int, heard: dict[str, tuple[int, ...]], nodes: int) -> HeartbeatPathsStatus:
     """Return which nodes `node` hears on each network, in a cluster whose `nodes` have their first incarnation."""
     others = (other for other in range(1, nodes + 1) if other != node)
     missed = tuple(f"{other}.a" for other in others if any(other not in row for row in heard.values()))
-    return PathsStatus(node=node, incarnation=f"{node}.a", heard=heard, missed=missed)
+    return HeartbeatPathsStatus(node=node, incarnation=f"{node}.a", heard=heard, missed=missed)

@@ -11,7 +11,7 @@ import string
 import sys
 from pathlib import Path
 
-from quorate.model.messages.catalogue import AREAS, EVENTS, REASONS
+from quorate.model.messages.catalogue import EVENTS_BY_CATEGORY, PROBLEMS_BY_AREA, REASONS_BY_CATEGORY
 from quorate.model.messages.message import Message, Messages
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/messages.md"
@@ -33,9 +33,9 @@ then shows the most frequent steps.
 """
 
 KINDS = {
-    "Errors and warnings": AREAS,
-    "Reasons": REASONS,
-    "Events": EVENTS,
+    "Errors and warnings": PROBLEMS_BY_AREA,
+    "Reasons": REASONS_BY_CATEGORY,
+    "Events": EVENTS_BY_CATEGORY,
 }
 MEANINGS = {
     "Errors and warnings": "An error stops a request. A warning is only shown.",

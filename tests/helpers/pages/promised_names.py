@@ -28,7 +28,7 @@ from quorate.cli.old_names import replace_deprecated_names
 from quorate.core.authority.messages import Unsettled
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue, MutableState
-from quorate.model.common_properties import CLASSES
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.node.config.settings import Settings
 from quorate.node.sentinel.hand_over import ShutdownState
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
@@ -117,7 +117,7 @@ def _files() -> Places:
     yield "node.toml", Settings.__struct_fields__
     for name, schema in msgspec.json.schema(Configuration)["$defs"].items():
         yield f"configuration file {name}", schema.get("properties", ())
-    for kind in CLASSES.values():
+    for kind in PROPERTY_SCHEMAS.values():
         yield f"properties of a {kind.name}", [one.name for one in kind.settable]
     for name in BUILT_IN:
         yield f"type {name}", [one.name for one in find_manifest(name).properties]

@@ -9,9 +9,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from quorate.model.common_properties import CLASSES
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.common_properties.unsupported import UNSUPPORTED
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, with_unit
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, format_property_value
 from quorate.model.resources.resource_type import NEVER_MS
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/properties.md"
@@ -39,7 +39,7 @@ understood everywhere, regardless of case.
 def page() -> str:
     """Return the whole page."""
     text = [HEAD]
-    for kind in CLASSES.values():
+    for kind in PROPERTY_SCHEMAS.values():
         text += [f"## {kind.name.capitalize()}", ""]
         if kind.settable:
             text += [
@@ -96,7 +96,7 @@ def _default(definition: PropertyDefinition) -> str:
         case bool(value):
             return "yes" if value else "no"
         case int() | float() as number:
-            return str(with_unit(definition, number))
+            return str(format_property_value(definition, number))
         case value:
             return str(value)
 

@@ -14,7 +14,13 @@ import msgspec
 import pytest
 from real_nodes.postgresql_replicas import TIMEOUT_S, Replicas, ask, at, change
 
-from quorate.model.resources.database_jobs import JOB_VERB, DatabaseJob, DatabaseJobRequest, FoundData, RestoreTarget
+from quorate.model.resources.database_jobs import (
+    DATABASE_JOB_OPERATION,
+    AdoptableData,
+    DatabaseJobRequest,
+    DatabaseJobStatus,
+    RestoreTarget,
+)
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.sdk.memory import MemoryContext, MemoryValues
@@ -44,11 +50,13 @@ def separate(replica: Postgresql) -> None:
     replica.context.stored_values = MemoryValues()
 
 
-async def job(replica: Postgresql, action: Any, **details: Any) -> DatabaseJob:
+async def job(replica: Postgresql, action: Any, **details: Any) -> DatabaseJobStatus:
     """Run a job as the command line does, and return its result. Raise ResourceFailed."""
     request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=str(next(_NUMBERS)), action=action, **details))
     async with asyncio.timeout(3 * TIMEOUT_S):
-        while not (state := msgspec.convert(await replica.control(JOB_VERB, request), DatabaseJob)).is_done:  # noqa: ASYNC110
+        while not (
+            state := msgspec.convert(await replica.control(DATABASE_JOB_OPERATION, request), DatabaseJobStatus)
+        ).is_done:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
     return state
 
@@ -60,7 +68,7 @@ async def failure_of(replica: Postgresql, **target: Any) -> str:
     return str(raised.value)
 
 
-async def restored(replica: Postgresql, must_reach: int | None = None, **target: Any) -> FoundData:
+async def restored(replica: Postgresql, must_reach: int | None = None, **target: Any) -> AdoptableData:
     """Restore beside the data of a replica. That must work."""
     done = await job(replica, "restore", target=RestoreTarget(**target), must_reach=must_reach)
     assert done.found is not None

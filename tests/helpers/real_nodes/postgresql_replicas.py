@@ -15,7 +15,7 @@ from real_nodes.hosted_processes import hosted_processes
 from servers.postgresql_programs import PROGRAM_DIRECTORY, PROGRAMS, VERSION
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.resource import Postgresql
@@ -38,7 +38,7 @@ def postgresql(node: int, directory: Path, **properties: PropertyValue) -> Postg
         "preload": ["pg_stat_statements"],
         **properties,
     }
-    context = MemoryContext(complete_properties(MANIFEST, given), World())
+    context = MemoryContext(resolve_properties(MANIFEST, given), World())
     context.resource_id, context.node = f"test-{os.getpid()}-{node}", f"n{node}"
     replica = Postgresql(context)
     use_keys(replica, KEY)

@@ -16,7 +16,7 @@ from real_nodes.hosted_processes import hosted_processes
 
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resources.redis.access import CLUSTER_USER
 from quorate.resources.redis.manifest import MANIFEST
@@ -40,7 +40,7 @@ def redis(node: int, directory: Path, **properties: PropertyValue) -> Redis:
         "settings": ["maxmemory=64mb"],
         **properties,
     }
-    context = MemoryContext(complete_properties(MANIFEST, given, encrypted=SECRETS), World(), SECRETS)
+    context = MemoryContext(resolve_properties(MANIFEST, given, encrypted=SECRETS), World(), SECRETS)
     context.resource_id, context.node = f"test-{os.getpid()}-{node}", f"n{node}"
     made = Redis(context)
     give_keys(made, KEY)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.model.records import Absent, Put
+from quorate.model.records import KeyAbsent, Put
 from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import PrefixedStore, tls_context
@@ -29,7 +29,7 @@ async def write(store: Store, log: Path) -> None:
     for number in itertools.count(1):
         key = f"{PREFIX}{number:08}"
         try:
-            done = await store.commit([Absent(key)], [Put(key, str(number).encode())], timeout_s=1.0)
+            done = await store.commit([KeyAbsent(key)], [Put(key, str(number).encode())], timeout_s=1.0)
         except StoreError:
             await asyncio.sleep(0.01)
             continue

@@ -201,7 +201,7 @@ class SimCluster:
 
         def spec(copies: int) -> Put:
             proof, timeout_s = self.options.required_proof, self.suspend_limit_s("g9")
-            made = GroupSpec(id="g9", name="g9", copies=copies, required_proof=proof, suspend_limit_s=timeout_s)
+            made = GroupSpec(id="g9", name="g9", instances=copies, required_proof=proof, suspend_limit_s=timeout_s)
             return Put(keys.SPEC_GROUP + "g9", encode(made))
 
         def change(copies: int) -> None:
@@ -211,7 +211,7 @@ class SimCluster:
         for at_s, copies in self.options.copies[1:]:
             self.at(at_s, partial(change, copies))
         resource = ResourceSpec(id="g9a", name="g9a", type="sim", group="g9")
-        resource = replace(resource, can_have_copies=True, can_be_suspended=True)
+        resource = replace(resource, can_be_cloned=True, can_be_suspended=True)
         return [
             spec(self.options.copies[0][1]),
             Put(keys.INTENT_GROUP + "g9", encode(GroupIntent(persistent_state=True))),
@@ -267,7 +267,7 @@ class SimCluster:
         if after.state == "up" and after.incarnation == before.incarnation:
             return
         is_heard = self.nodes[after.node].running("sentinel") and not self.media.cut_off(after.node)
-        asks = bool(self.engine.read(keys=[keys.join(after.node)]).items)
+        asks = bool(self.engine.read(keys=[keys.join_request_key(after.node)]).items)
         if after.state == "down" and after.proof not in {"released", "confirmed"} and not (asks or is_heard):
             self.checker.put_out(after.node, self.timeline.wall_s)
         node = self.nodes[after.node]
@@ -349,12 +349,12 @@ class SimCluster:
             if not (alone and group in self.checker.rivals)
         ]
         for node in self.admissible():
-            known = self.engine.read(keys=[keys.member(node.number)]).items
+            known = self.engine.read(keys=[keys.member_key(node.number)]).items
             if not known or not _is_up(known[0].value):
                 loop = node.service.loop
                 if loop is None or not loop.membership.leaving:
                     found.append(f"node {node.number} is switched on, but not up")
-            elif self.engine.read(keys=[keys.join(node.number)]).items:
+            elif self.engine.read(keys=[keys.join_request_key(node.number)]).items:
                 found.append(f"node {node.number} is up, but still asks to be admitted")
         return found
 

@@ -9,7 +9,7 @@ from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import ProfileName
 from quorate.model.records import Put
-from quorate.model.resources.workload import GroupIntent, Move
+from quorate.model.resources.workload import GroupIntent, GroupMoveRequest
 from simulator.cluster import SimCluster
 from simulator.node import SimNode
 from simulator.options import Fault, FaultKind
@@ -269,6 +269,6 @@ def _move(cluster: SimCluster, fault: Fault) -> None:
     items = cluster.engine.read(keys=[key]).items
     if items:
         intent = decode(items[0].value, GroupIntent, key)
-        move = Move(id=f"m{cluster.now:.3f}", to=fault.nodes[0])
+        move = GroupMoveRequest(id=f"m{cluster.now:.3f}", to=fault.nodes[0])
         changed = replace(intent, move=move)
         cluster.store.execute((), (Put(key, encode(changed)),))

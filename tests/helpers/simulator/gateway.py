@@ -53,7 +53,7 @@ class Gateway:
             judge.end_attempt(problem, world.now, world.now)
             if (result := judge.report_to_write()) is not None:
                 world.store.commit(
-                    node, (), [Put(keys.status_check(node, CHECK.name), encode(result))], lambda _, sure: None
+                    node, (), [Put(keys.check_status_key(node, CHECK.name), encode(result))], lambda _, sure: None
                 )
             self._pause(node, judge, then_s)
 

@@ -26,7 +26,12 @@ from quorate.core.quorum.light_witness import (
     light_witness_step,
 )
 from quorate.model.base import LocalValue, MutableState, replace
-from quorate.model.quorum.light_witness import BOTH, CLOSED, LightRecord, next_record
+from quorate.model.quorum.light_witness import (
+    HOLDER_CLOSED,
+    HOLDER_EITHER_NODE,
+    LightWitnessRecord,
+    next_witness_record,
+)
 
 PATIENCE = ArbitrationDelays(suspicion_s=0.0, behind_s=0.0)
 EVENTS = 420
@@ -79,7 +84,7 @@ class Member(MutableState):
     plays: bool = False
     """True if this node runs an empty temporary member in place of the other node's member."""
     seen: int = 0
-    won: LightRecord | None = None
+    won: LightWitnessRecord | None = None
     doubt: bool = False
     """True if the outcome of this node's last swap is unknown, which is also assumed after every restart."""
     reported: bool = False
@@ -110,15 +115,15 @@ class TwoAndWitness:
         self.broken = broken
         self.members = {1: Member(1), 2: Member(2)}
         self.cut = False
-        opened = LightRecord(cluster="c", generation=1, holder=BOTH, claim="first")
-        self.record: LightRecord | None = opened if self.chance.random() < 0.8 else None
-        self.late: list[tuple[LightRecord | None, LightRecord]] = []
+        opened = LightWitnessRecord(cluster="c", generation=1, holder=HOLDER_EITHER_NODE, claim="first")
+        self.record: LightWitnessRecord | None = opened if self.chance.random() < 0.8 else None
+        self.late: list[tuple[LightWitnessRecord | None, LightWitnessRecord]] = []
         self.acknowledged: set[int] = set()
         self.leaders: dict[int, int] = {}
         self.counts: Counter[str] = Counter()
         self.ceding = 0
         self.calm = False
-        self.history: list[LightRecord] = []
+        self.history: list[LightWitnessRecord] = []
         self._ids = 0
 
     # ---------------------------------------------------------------- run
@@ -161,7 +166,7 @@ class TwoAndWitness:
             case "roll back":
                 self._roll_back()
             case "cede":
-                self.ceding = chance.choices([BOTH, 1, 2, CLOSED], [4, 4, 4, 1])[0]
+                self.ceding = chance.choices([HOLDER_EITHER_NODE, 1, 2, HOLDER_CLOSED], [4, 4, 4, 1])[0]
             case "vanish":
                 self._vanish()
             case _:
@@ -365,7 +370,7 @@ class TwoAndWitness:
         self._learn(one, other, own == "both")
         record = self.record
         if self.broken is Broken.THEIRS_AS_OWN and record is not None and record.holder == other.number and not leads:
-            record = replace(record, holder=BOTH)
+            record = replace(record, holder=HOLDER_EITHER_NODE)
         believes = self.broken is Broken.FORGET_APPLIED
         vanished = self.broken is Broken.OPEN_ANEW and record is None
         owned = record is not None and record.holder == one.number and self.broken is Broken.PLAY_WITHOUT_SWAP
@@ -419,7 +424,7 @@ class TwoAndWitness:
 
     def _swap(self, one: Member, holder: int, *, alone: bool) -> None:
         expected = self.record
-        wanted = next_record(expected, one.seen, cluster="c", holder=holder, claim=f"{one.number}-{self._id()}")
+        wanted = next_witness_record(expected, one.seen, cluster="c", holder=holder, claim=f"{one.number}-{self._id()}")
         one.won = None
         fate = self.chance.choices(["done", "answer lost", "late"], [8, 1, 1])[0]
         if fate == "late":
@@ -430,7 +435,7 @@ class TwoAndWitness:
         one.doubt = fate != "done"
         if fate == "done":
             one.won = wanted if alone else None
-            self.counts["both again" if holder == BOTH else "swapped"] += 1
+            self.counts["both again" if holder == HOLDER_EITHER_NODE else "swapped"] += 1
         elif self.broken is Broken.UNKNOWN_IS_WON and alone and one.up:
             one.plays, one.leads = True, False
         elif fate == "answer lost" and alone:

@@ -19,7 +19,7 @@ from quorate.core.quorum.member_rollback import (
     decide_member_start,
     rollback_requiring_stop,
 )
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from simulator.connections import Media
 from simulator.machine import Machine
 
@@ -37,7 +37,7 @@ class MemberDisk:
         media: Media,
         engine: MemoryEngine,
         disks: Mapping[int, MemberDisk],
-        on_log: Callable[[MemberLog, bool, bool], None],
+        on_log: Callable[[RaftLogPosition, bool, bool], None],
     ) -> None:
         self.runs = False
         """True if the member runs and votes."""
@@ -50,13 +50,13 @@ class MemberDisk:
         """Tells the sentinel the log, if the member runs, and if it has a leader."""
         self._timeline = machine.timeline
         self._made = 1
-        self._seen: dict[int, MemberLog] = {}
+        self._seen: dict[int, RaftLogPosition] = {}
         """What the node remembers of the other members' logs, on the same disk as its own member."""
         self._asked_at: float | None = None
         self._rebuilt_at: float | None = None
 
     @property
-    def seen(self) -> dict[int, MemberLog]:
+    def seen(self) -> dict[int, RaftLogPosition]:
         """Return what the node remembers of the other members' logs, as a starting sentinel reads it from the disk."""
         return dict(self._seen)
 
@@ -71,7 +71,7 @@ class MemberDisk:
     def look(self, report: Report) -> None:
         """Decide from the last report of the sentinel whether the member runs, as the service of a real node does."""
         machine, now = self._machine, self._machine.clock()
-        own = MemberLog(f"{machine.number}.{self._made}", self.last_entry)
+        own = RaftLogPosition(f"{machine.number}.{self._made}", self.last_entry)
         for one in report.heard:
             known = self._seen.get(one.peer.node)
             if one.log is not None and one.log_in_use and not (known and one.log.is_older_than(known)):
@@ -82,7 +82,7 @@ class MemberDisk:
         self._decide(own, report, now - self._asked_at)
         self._on_log(own, self.runs, self.runs and bool(self._media.leader))
 
-    def _decide(self, own: MemberLog, report: Report, waited_s: float) -> None:
+    def _decide(self, own: RaftLogPosition, report: Report, waited_s: float) -> None:
         """Start the member, or stop and rebuild it if its disk is older than what other nodes have seen of it."""
         led = self.runs and bool(self._media.leader)
         if rollback_requiring_stop(own, report.heard, len(self._disks), led=led) is not None:

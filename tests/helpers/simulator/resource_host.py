@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.model.resources.clones import stored_id
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import ResourceState
 from simulator.checkers import Checker
 from simulator.fault_effects import Troubles
@@ -266,7 +266,7 @@ class SimHost:
 
         def up() -> None:
             if self.states.get(key) == "starting" and self._tokens.get(key) == token:
-                if stored_id(key[0]) in self.broken_groups:
+                if strip_instance_suffix(key[0]) in self.broken_groups:
                     self._end(key, "it does not start")
                 else:
                     self._change_state(key, "online", "")
@@ -305,12 +305,12 @@ class SimHost:
 
     def serves(self, group: str) -> bool:
         """Return True if a client would reach the group, or one of its copies, on this node."""
-        states = [state for (own, _), state in self.states.items() if stored_id(own) == group]
+        states = [state for (own, _), state in self.states.items() if strip_instance_suffix(own) == group]
         return self.kept is None and states.count("online") == (1 if group == "g9" else 2)
 
     def has_failed(self, group: str) -> bool:
         """Return True if a resource of the group has failed here, and has not started since."""
-        return any(stored_id(own) == group and state == "failed" for (own, _), state in self.states.items())
+        return any(strip_instance_suffix(own) == group and state == "failed" for (own, _), state in self.states.items())
 
     def never_stop(self, group: str) -> None:
         """Let each stop of the group fail until the next reboot, if the group runs here."""
@@ -324,7 +324,7 @@ class SimHost:
         self._timeline.trace(self._machine.number, f"{'cannot' if is_broken else 'can'} run {group}")
         (self.broken_groups.add if is_broken else self.broken_groups.discard)(group)
         for key, state in self.states.items() if is_broken and self.kept is None else ():
-            if stored_id(key[0]) == group and state == "online":
+            if strip_instance_suffix(key[0]) == group and state == "online":
                 self._end(key, "it crashed")
 
     def fail_resource(self) -> None:

@@ -21,7 +21,7 @@ from quorate.core.authority.lease import (
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION
 from quorate.core.network.routes import RouteSelector
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.loop import Send, SentinelLoop
 from quorate.wire.heartbeat import Frame
 from simulator.channel import Channel, ToSentinel
@@ -213,7 +213,7 @@ class SimSentinel:
                 self.loop.on_progress(now)
         self.step()
 
-    def member_log(self, log: MemberLog, *, in_use: bool, led: bool) -> None:
+    def member_log(self, log: RaftLogPosition, *, in_use: bool, led: bool) -> None:
         """Let the sentinel process the service's report about the log of the node's database member."""
         if self.loop is not None and (log, in_use, led) != (self.loop.log, self.loop.log_in_use, self.loop.log_led):
             self.loop.set_member_log(log, self._machine.clock(), in_use=in_use, led=led)

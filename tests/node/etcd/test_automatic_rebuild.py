@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_age import MemberAge
@@ -68,9 +68,9 @@ def test_member_may_forget_its_log_only_if_every_majority_has_the_other_voter() 
 
 
 def test_member_is_refilled_only_from_a_complete_log_and_never_on_a_cloned_machine() -> None:
-    other = Heard(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, log=MemberLog("b2", 9))
+    other = Heard(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, log=RaftLogPosition("b2", 9))
     assert can_resync_member(other, other.log)
-    assert not can_resync_member(other, MemberLog("b2", 10))
+    assert not can_resync_member(other, RaftLogPosition("b2", 10))
     for unfit in (other._replace(log=None), other._replace(refuses=True), other._replace(log_led=True)):
         assert not can_resync_member(unfit, None)
 

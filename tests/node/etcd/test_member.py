@@ -16,7 +16,7 @@ from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.records import Position, WatchEvent
+from quorate.model.records import StorePosition, WatchEvent
 from quorate.node.config.identity import write_file
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember, archive_directory, member_name
@@ -55,7 +55,7 @@ class Keeper:
 
     def know(self, *nodes: NodeSpec) -> None:
         changes = [WatchEvent(f"{keys.SPEC_NODE}{one.node}", encode(one), 5) for one in nodes]
-        self.context.view.apply(Position(1, 5), changes)
+        self.context.view.apply(StorePosition(1, 5), changes)
 
     def flags(self) -> dict[str, str]:
         (argv,) = self.started
@@ -152,7 +152,7 @@ async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(
         async def wait_for_next_check(self, interval_s: float) -> None:
             self.step = next(steps)
             if self.step == 40:
-                self.view.apply(Position(1, 6), [])
+                self.view.apply(StorePosition(1, 6), [])
             if self.step == 41:
                 raise asyncio.CancelledError
 
@@ -167,7 +167,9 @@ async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(
         async with EtcdClient(members.client_urls("other")) as etcd_client:
             context = Counting(root=tmp_path, etcd_client=etcd_client, settings=Settings(etcd="/opt/etcd"))
             nodes = [spec(node, votes=int(node > 1)) for node in range(1, voters + 2)]
-            context.view.apply(Position(1, 5), [WatchEvent(f"{keys.SPEC_NODE}{n.node}", encode(n), 5) for n in nodes])
+            context.view.apply(
+                StorePosition(1, 5), [WatchEvent(f"{keys.SPEC_NODE}{n.node}", encode(n), 5) for n in nodes]
+            )
             with pytest.raises(asyncio.CancelledError):
                 await LocalMember(context, may_vote, may_start, lambda: None).run()
     assert asked_in == expected

@@ -12,7 +12,7 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member_age import MemberAge
 from quorate.ports.store import StoreUnavailable
@@ -21,7 +21,7 @@ from quorate.wire.sentinel_channel import EndProcess
 
 def working(node: int) -> Heard:
     """Return the heartbeat data of a node whose member of the database has a leader."""
-    log = MemberLog(f"b{node}", 100)
+    log = RaftLogPosition(f"b{node}", 100)
     peer = Peer(node, f"{node}.x")
     return Heard(peer, epoch=1, up=True, acting=False, silent=False, log=log, log_in_use=True, log_led=True)
 

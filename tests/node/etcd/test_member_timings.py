@@ -17,7 +17,7 @@ from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.quorum.store_member import MemberStatus
+from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_timings import MemberTimingsTask
@@ -40,8 +40,8 @@ class Node:
 
     async def members_report(self, *elections_ms: int) -> None:
         for node, found_ms in enumerate(elections_ms, 1):
-            status = MemberStatus(node=node, incarnation=f"{node}.a", election_ms=found_ms)
-            await self.world.put((keys.status(node, "store"), status))
+            status = EtcdMemberStatus(node=node, incarnation=f"{node}.a", election_ms=found_ms)
+            await self.world.put((keys.node_status_key(node, "store"), status))
 
     @contextlib.contextmanager
     def member_runs_with(self, election_ms: int) -> Iterator[None]:
@@ -66,7 +66,10 @@ async def node(world: NodeInMemory, tmp_path: Path) -> AsyncIterator[Node]:
     for number in (1, 2, 3):
         await world.put(
             (f"{keys.SPEC_NODE}{number}", replace(view.nodes[number].record, votes=1)),
-            (keys.member(number), with_lease_times(view.authority.members[number].record, WIDE_TIMINGS.lease_times)),
+            (
+                keys.member_key(number),
+                with_lease_times(view.authority.members[number].record, WIDE_TIMINGS.lease_times),
+            ),
         )
     made = Node(world, tmp_path / "node")
     yield made

@@ -20,7 +20,7 @@ from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.records import Position, Put, Unchanged, WatchEvent
+from quorate.model.records import KeyUnchanged, Put, StorePosition, WatchEvent
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.voters import VoterTask
@@ -55,7 +55,7 @@ class Cluster(GivenContext):
 
     async def put(self, key: str, value: bytes) -> int:
         revision = (await self.store.commit([], [Put(key, value)])).position.revision
-        self.view.apply(Position(1, revision), [WatchEvent(key, value, revision)])
+        self.view.apply(StorePosition(1, revision), [WatchEvent(key, value, revision)])
         return revision
 
     async def record(self) -> NodeSpec:
@@ -102,7 +102,7 @@ async def test_mark_of_a_previous_member_is_written_again_before_a_promotion(
         running = tasks.create_task(LocalMember(cluster, may_vote, may_start, lambda: None).run())
         await has_checked.wait()
         running.cancel()
-    late = await cluster.store.commit([Unchanged(KEY, old_mark)], [Put(KEY, encode(CLEARED))])
+    late = await cluster.store.commit([KeyUnchanged(KEY, old_mark)], [Put(KEY, encode(CLEARED))])
     assert not late.succeeded
     assert await cluster.record() == PENDING
 

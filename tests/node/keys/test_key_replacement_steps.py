@@ -19,14 +19,14 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import EvictedNode, NodeSpec
-from quorate.model.security.shared_keys import KeyRotation, KeyStatus, split_pem_bundle
+from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress, split_pem_bundle
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import CA_WARN_DAYS, CertificateRenewalTask
 from quorate.node.keys.key_replacement import FETCH_ANYWAY_EVERY, KeyReplacementTask
 from quorate.node.setup.join import load_or_create_key
 from quorate.schema.cluster import KeysResponse
 
-FIRST = KeyStatus(number=1, step="done")
+FIRST = KeyRotationProgress(number=1, step="done")
 
 
 class Crash(Exception):
@@ -42,7 +42,7 @@ class Nodes:
         self.evicted: set[int] = set()
         self.restarts: list[int] = []
         self.askers: set[int] = set()
-        self.crashes: set[tuple[int, KeyStatus]] | None = None
+        self.crashes: set[tuple[int, KeyRotationProgress]] | None = None
         """The steps after which a service crashed before it could report them. None: no service crashes."""
         self.evicted_nodes: list[int] = []
         self.contexts = {
@@ -84,12 +84,12 @@ class Nodes:
                         await part.check(silent=False)
                     except Crash:
                         self.parts = {**self.parts, node: self._part(node)}
-                    await self.world.put((keys.HISTORY_FLOOR, FIRST))  # so the replica gets all writes
+                    await self.world.put((keys.HISTORY_PRUNE_POINT, FIRST))  # so the replica gets all writes
             if (known := self.world.view.key_change) is not None and known.record.step == "done":
                 return
         raise AssertionError("the replacement did not end")
 
-    def key_progress(self, node: int) -> KeyStatus:
+    def key_progress(self, node: int) -> KeyRotationProgress:
         """Return which step of the replacement the files of a node have reached."""
         return key_files.key_progress(self.directories[node])
 
@@ -108,21 +108,21 @@ def remedies(nodes: Nodes) -> list[str]:
 
 async def test_all_nodes_have_the_same_new_keys_after_a_replacement(nodes: Nodes) -> None:
     before = key_files.read_keys(nodes.directories[1])
-    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
+    await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2)))
     assert remedies(nodes) == ["wait; if the step does not end, see the log of the daemon on the named node"]
     await nodes.run()
     assert remedies(nodes) == []
     held = [key_files.read_keys(directory) for directory in nodes.directories.values()]
     assert held[0] == held[1] == held[2]
-    assert held[0].key_progress == KeyStatus(number=2, step="refuse")
-    assert held[0].node_authority_key != before.node_authority_key
+    assert held[0].key_progress == KeyRotationProgress(number=2, step="refuse")
+    assert held[0].node_ca_key != before.node_ca_key
     assert nodes.restarts == [1, 2, 3, 1, 2, 3], "one member after the other, in the first step and in the last"
 
 
 async def test_a_node_that_was_off_gets_the_present_keys_from_the_others(nodes: Nodes) -> None:
     nodes.off = {3}
-    await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
+    await nodes.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2)))
     await nodes.run()
     assert nodes.key_progress(3) == FIRST
     nodes.off = set()
@@ -134,7 +134,7 @@ async def test_a_node_that_was_off_gets_the_present_keys_from_the_others(nodes: 
 async def test_a_copy_of_a_machine_does_not_take_the_turn_of_the_original(nodes: Nodes) -> None:
     """The others would go on without the original, which would have none of the new keys."""
     nodes.contexts[2].is_listed_as_up = False
-    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
+    await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2)))
     with pytest.raises(AssertionError, match="did not end"):
         await nodes.run()
     assert nodes.key_progress(2) == FIRST
@@ -157,7 +157,7 @@ async def test_node_takes_no_keys_if_those_of_the_other_nodes_do_not_fit_togethe
     """One of the other nodes was evicted, and may be under the control of an attacker."""
     for node in (1, 2):
         own = key_files.initial_keys(key_files.generate_keys("test", node))
-        later = replace(own, key_progress=KeyStatus(number=5, step="refuse"))
+        later = replace(own, key_progress=KeyRotationProgress(number=5, step="refuse"))
         key_files.write_keys(nodes.directories[node], later, node_spec(node))
     await nodes.parts[3].check(silent=True)
     assert nodes.key_progress(3) == FIRST
@@ -169,18 +169,18 @@ async def test_node_follows_newer_keys_of_most_other_nodes_although_a_database_a
 ) -> None:
     """An evicted machine can start a cluster of its own with its old data. A node that was off could follow it."""
     nodes.off = {3}
-    await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
+    await nodes.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2)))
     await nodes.run()
     for node in (1, 2):  # the evicted machine lists the others as down
-        await nodes.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+        await nodes.world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
     nodes.off = set()
     await nodes.parts[3].check_absent_nodes()
     assert key_files.read_keys(nodes.directories[3]) == key_files.read_keys(nodes.directories[1])
 
 
 async def test_only_the_coordinator_asks_a_minority_that_is_down(nodes: Nodes) -> None:
-    await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await nodes.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     for node in (1, 2):
         await nodes.parts[node].check_absent_nodes()
     assert nodes.askers == {1}
@@ -201,14 +201,12 @@ async def test_node_that_hears_most_others_seldom_asks_for_keys_while_the_databa
 async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> None:
     """The certificates of the authorities are not secret, so an evicted machine can send them with other keys."""
     nodes.off = {3}
-    await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
+    await nodes.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2)))
     await nodes.run()
     honest = key_files.read_keys(nodes.directories[1])
     old = key_files.read_keys(nodes.directories[3])
-    forged = replace(
-        honest, key_progress=KeyStatus(number=99, step="refuse"), node_authority_key=old.node_authority_key
-    )
+    forged = replace(honest, key_progress=KeyRotationProgress(number=99, step="refuse"), node_ca_key=old.node_ca_key)
     for name, content in key_files.key_files(forged).items():
         (nodes.directories[2] / name).write_bytes(content)
     nodes.off = set()
@@ -218,11 +216,11 @@ async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> 
 
 async def test_replacement_that_only_the_database_calls_complete_begins_again(nodes: Nodes) -> None:
     """An evicted machine can write to the database until all nodes refuse its keys."""
-    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
+    await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done")))
     await nodes.parts[1].check(silent=False)
-    await nodes.world.put((keys.HISTORY_FLOOR, FIRST))
+    await nodes.world.put((keys.HISTORY_PRUNE_POINT, FIRST))
     await nodes.run()
-    assert [nodes.key_progress(node) for node in (1, 2, 3)] == [KeyStatus(number=3, step="refuse")] * 3
+    assert [nodes.key_progress(node) for node in (1, 2, 3)] == [KeyRotationProgress(number=3, step="refuse")] * 3
 
 
 async def test_node_accepts_its_eviction_only_if_most_other_nodes_report_it(nodes: Nodes) -> None:
@@ -262,10 +260,12 @@ async def test_both_authorities_are_replaced_even_if_every_service_crashes_after
         )
     ]
     nodes.crashes = set()
-    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
+    await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2)))
     await nodes.run()
     assert nodes.crashes == {
-        (node, KeyStatus(number=2, step=step)) for node in nodes.directories for step in ("accept", "send", "refuse")
+        (node, KeyRotationProgress(number=2, step=step))
+        for node in nodes.directories
+        for step in ("accept", "send", "refuse")
     }
     for directory in nodes.directories.values():
         (accepted,) = split_pem_bundle((directory / key_names.NODE_CA_CERT_FILE).read_text())

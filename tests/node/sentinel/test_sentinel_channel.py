@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from quorate.core.authority.messages import GroupLimit, Heard, Order, Peer, Renewal, Report, SuspendLimits, Unsettled
 from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.wire.sentinel_channel import (
     LINE_LIMIT_BYTES,
     BadLine,
@@ -77,7 +77,7 @@ ORDER = st.builds(
     end_all=st.booleans(),
     lease_times=st.none() | st.builds(LeaseTimes, TIME, TIME),
 )
-LOG = st.none() | st.builds(MemberLog, st.text(max_size=16), st.integers(0))
+LOG = st.none() | st.builds(RaftLogPosition, st.text(max_size=16), st.integers(0))
 HEARD = st.builds(
     Heard,
     peer=PEER,

@@ -25,8 +25,8 @@ from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.records import KeyValue, Position, Put, WatchEvent
-from quorate.model.resources.probation import digest_of
+from quorate.model.records import KeyValue, Put, StorePosition, WatchEvent
+from quorate.model.resources.probation import settings_digest
 from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
@@ -116,8 +116,8 @@ class Node:
             f"{keys.SPEC_NODE}1": NodeSpec(node=1, name="n1"),
             f"{keys.SPEC_NODE}2": NodeSpec(node=2, name="n2"),
             keys.COORDINATOR: CoordinatorRecord(node=1, epoch=1),
-            keys.member(1): MemberRecord(node=1, state="up", incarnation="1.a"),
-            keys.member(2): MemberRecord(node=2, state="down" if self.down else "up", incarnation=previous),
+            keys.member_key(1): MemberRecord(node=1, state="up", incarnation="1.a"),
+            keys.member_key(2): MemberRecord(node=2, state="down" if self.down else "up", incarnation=previous),
             f"{keys.SPEC_GROUP}g": GroupSpec(id="g", name="g"),
             f"{keys.INTENT_GROUP}g": GroupIntent(persistent_state=True),
             f"{keys.SPEC_RESOURCE}address": ResourceSpec(id="address", name="address", type="t", group="g"),
@@ -129,12 +129,12 @@ class Node:
         if self.spent is not None:
             server = written[f"{keys.SPEC_RESOURCE}server"]
             assert isinstance(server, ResourceSpec)
-            proven = (digest_of(server),)
+            proven = (settings_digest(server),)
             resources = {"server": ResourceStatus(state="online", restarts=self.spent, proven_digests=proven)}
             said = GroupStatus(group="g", incarnation="2.a", number=4, resources=resources, intent=99)
-            written[keys.status_group(2, "g")] = said
+            written[keys.group_status_key(2, "g")] = said
         items = [KeyValue(key, encode(value), 10 + n, 10 + n) for n, (key, value) in enumerate(written.items())]
-        self.loop.on_full_read(Position(1, 30), items)
+        self.loop.on_full_read(StorePosition(1, 30), items)
         self.fleet.start(self.group)
         self.step()
 
@@ -281,7 +281,7 @@ async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(t
             written = [
                 WatchEvent(key, encode(value) if value is not None else None, revision) for key, value in changes
             ]
-            node.loop.on_watch(Position(1, revision), written)
+            node.loop.on_watch(StorePosition(1, revision), written)
             node.fleet.notifier.on_change(key for key, _ in changes)
             async with asyncio.timeout(60), node.news:
                 await node.news.wait_for(lambda: len(node.heard) > before)
@@ -321,10 +321,10 @@ async def test_other_nodes_delete_a_resource_only_if_it_requires_all_nodes(
             ),
             WatchEvent(f"{keys.SPEC_RESOURCE}all", encode(everywhere), 40),
         ]
-        node.loop.on_watch(Position(1, 40), made)
+        node.loop.on_watch(StorePosition(1, 40), made)
         node.fleet.notifier.on_change(None)
         await node.until_adopted()
-        node.loop.on_watch(Position(1, 41), [WatchEvent(change.key, None, 41) for change in made])
+        node.loop.on_watch(StorePosition(1, 41), [WatchEvent(change.key, None, 41) for change in made])
         node.fleet.notifier.on_change(change.key for change in made)
         await until(lambda: len([told for told in node.heard if isinstance(told, channel.Close)]) == 2)
         assert [(told.resource_id, told.deleted) for told in node.heard if isinstance(told, channel.Close)] == [
@@ -363,7 +363,7 @@ async def test_running_resource_gets_a_host_of_its_own_when_it_comes_online_the_
         last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-server.sock")).close)
 
         def write(revision: int, key: str, value: Value) -> None:
-            node.loop.on_watch(Position(1, revision), [WatchEvent(key, encode(value), revision)])
+            node.loop.on_watch(StorePosition(1, revision), [WatchEvent(key, encode(value), revision)])
             node.fleet.notifier.on_change([key])
             node.step()
 
@@ -451,7 +451,7 @@ async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(t
         assert not loop.is_command_valid(command, 9.0), "the lease has expired"
         assert not loop.is_command_valid(BringOnline(command.spec, command.token - 1), 1.0), "another assignment"
         for other in (ELSEWHERE, STOPS):
-            loop.view.apply(Position(1, 90), [WatchEvent(f"{keys.ASSIGNMENT}g", encode(other), 90 + other.number)])
+            loop.view.apply(StorePosition(1, 90), [WatchEvent(f"{keys.ASSIGNMENT}g", encode(other), 90 + other.number)])
             assert not loop.is_command_valid(command, 1.0)
         run_loop = RunLoop(GivenContext(loop.view, node=2), loop, DecisionLog(loop.view))
         run_loop.on_command_not_sent(command.spec, "no such file")
@@ -479,7 +479,7 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         node.own = BOTH | {"d": "offline"}
         node.fleet.on_processes({"host-own-former-1": 7})
         node.read_store()
-        node.loop.on_watch(Position(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
+        node.loop.on_watch(StorePosition(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
         await node.until_adopted()
         for step in (OpenReplica(), SealReplica(number=1)):
             node.fleet.send_replica_order(ReplicaOrder(disk, step))

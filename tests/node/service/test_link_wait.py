@@ -18,7 +18,7 @@ from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.records import Position
+from quorate.model.records import StorePosition
 from quorate.node.config.settings import Settings
 from quorate.node.service.link_wait import LinkWait, lost_addresses, missing
 
@@ -105,8 +105,8 @@ def after_a_clean_stop() -> tuple[AuthorityView, Membership]:
     view = AuthorityView(frozenset({1}))
     view.update_key(keys.COORDINATOR, encode(CoordinatorRecord(node=1, epoch=1)), 2)
     down = MemberRecord(node=1, state="down", incarnation="1.a", proof="released")
-    view.update_key(keys.member(1), encode(down), 3)
-    view.position = Position(1, 3)
+    view.update_key(keys.member_key(1), encode(down), 3)
+    view.position = StorePosition(1, 3)
     return view, Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
 
 

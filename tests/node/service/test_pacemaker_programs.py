@@ -101,18 +101,18 @@ async def test_attribute_with_lifetime_reboot_ends_when_its_node_restarts(agent:
     for lifetime in ("reboot", "forever"):
         assert await agent.call(f"crm_attribute -N node2 -n x -l {lifetime} -v 1") == (0, "")
     member = agent.world.view.authority.members[2].record
-    await agent.world.put((keys.member(2), replace(member, incarnation="2.b")))
+    await agent.world.put((keys.member_key(2), replace(member, incarnation="2.b")))
     assert (await agent.call("crm_attribute -N node2 -n x -l reboot -G"))[0] == 105
     assert (await agent.call("crm_attribute -N node2 -n x -l forever -G -q")) == (0, "1")
     assert (await agent.call("crm_attribute -N node2 -n x -l reboot -G -q -d none")) == (0, "none")
-    await agent.world.put((keys.member(2), replace(member, state="down")))
+    await agent.world.put((keys.member_key(2), replace(member, state="down")))
     assert await agent.call("crm_attribute -N node2 -n x -l reboot -D") == (0, ""), "there is nothing to delete"
 
 
 @pytest.mark.root
 async def test_agent_learns_the_names_of_nodes_and_where_its_resource_runs(agent: Agent) -> None:
     member = agent.world.view.authority.members[3].record
-    await agent.world.put((keys.member(3), replace(member, state="down")))
+    await agent.world.put((keys.member_key(3), replace(member, state="down")))
     assert await agent.call("crm_node -n") == (0, "node1")
     assert await agent.call("crm_node -p") == (0, "node1 node2")
     assert await agent.call("crm_node -l") == (0, "1 node1 member\n2 node2 member\n3 node3 lost")
@@ -145,7 +145,7 @@ async def test_agent_of_a_standby_changes_only_the_attributes_of_its_own_node(ag
     spec = replace(world.view.resources[resource].record, is_replicated=True)
     incarnation = world.view.authority.members[1].record.incarnation
     status = ReplicaStatus(incarnation=incarnation, number=2, data="d", position=(1, 0), complete=True)
-    await world.put((keys.SPEC_RESOURCE + resource, spec), (keys.status_replica(1, resource), status))
+    await world.put((keys.SPEC_RESOURCE + resource, spec), (keys.replica_status_key(1, resource), status))
     await world.assign("web", 2, 2)
     assert group in world.view.assignments
     assert await agent.call("crm_master -l reboot -v 5") == (0, "")
@@ -156,5 +156,5 @@ async def test_agent_of_a_standby_changes_only_the_attributes_of_its_own_node(ag
         assert "a replica that stands by cannot change" in words
     assert 'role="Unpromoted" active="true"' in (await agent.call("crm_mon"))[1]
     member = world.view.authority.members[1].record
-    await world.put((keys.member(1), replace(member, state="down")))
+    await world.put((keys.member_key(1), replace(member, state="down")))
     assert (await agent.call("crm_attribute -n x -v 1"))[0] == 102, "the cluster may have another replica by now"

@@ -14,7 +14,7 @@ from quorate.files.log_rotation import MAX_LOG_BYTES
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.problems import warning
-from quorate.model.records import Position, WatchBatch, WatchEvent
+from quorate.model.records import StorePosition, WatchBatch, WatchEvent
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import CA_WARN_DAYS
 from quorate.node.log import log
@@ -65,7 +65,7 @@ async def test_status_shows_problems_with_the_certificates_of_authorities_and_wi
     await service._background.certificate.check()
     service._quorum.witness.problem = warning("witness_certificate_expires", where="quorum", at="2047-01-01")
     formed = WatchEvent(keys.SPEC_CLUSTER, encode(service.context.saved_cluster.cluster), 2)
-    service.context.view.apply(Position(1, 2), [formed])
+    service.context.view.apply(StorePosition(1, 2), [formed])
     shown = {problem.code for problem in cluster_status(service._api._api).problems}
     assert {"authorities_expire", "witness_certificate_expires"} <= shown
     await service.context.etcd_client.aclose()
@@ -85,7 +85,7 @@ async def test_running_service_uses_a_changed_log_level_of_the_cluster(
             change = WatchEvent(
                 keys.SPEC_CLUSTER, encode(replace(context.saved_cluster.cluster, log_level=level)), revision
             )
-            batch = WatchBatch(Position(1, revision), (*nodes, change))
+            batch = WatchBatch(StorePosition(1, revision), (*nodes, change))
             context.view.apply(batch.position, batch.changes)
             react(batch)
             log.debug("a detail")

@@ -20,7 +20,7 @@ from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.resources.group_data import MAX_VALUE_BYTES
-from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
+from quorate.model.resources.job_runs import JobRun, JobRuns, job_runs_key
 from quorate.model.resources.replication import ReplicationRecord
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.resource_host.facilities.stored_values import HostedValues
@@ -69,7 +69,7 @@ async def owner(tmp_path: Path) -> AsyncIterator[Owner]:
 
 
 async def test_program_cannot_read_forge_or_delete_the_record_of_a_job(owner: Owner) -> None:
-    name, job = key_of(owner.ids["job"]), owner.values("job")
+    name, job = job_runs_key(owner.ids["job"]), owner.values("job")
     for resource in ("site", "job"):
         assert (await owner.program(resource, "PUT", name, b"forged")).status == 403
     assert (await owner.ask("site", ProgramRequest(method="PUT", path=f"/v1/keys/{name}"))).status == 403
@@ -93,7 +93,7 @@ async def test_program_that_uses_up_its_keys_and_its_rate_stops_no_type_and_no_a
     large = bytes(MAX_VALUE_BYTES - 1)
     statuses = [(await owner.program("site", "PUT", name, large)).status for name in "abcde" + "a" * 40]
     assert {507, 429} <= set(statuses)
-    await owner.values("job").write(key_of(owner.ids["job"]), large)
+    await owner.values("job").write(job_runs_key(owner.ids["job"]), large)
     score = ProgramRequest(method="PUT", path="/v1/node-attributes/master-db", body=b"5", from_root=True)
     assert {(await owner.ask("site", score)).status for _ in range(20)} == {204}
 
@@ -109,7 +109,7 @@ async def test_values_move_with_their_resource_to_another_group_and_are_deleted_
     await run(world, lambda v, o: delete_group(v, "web", o, with_resources=True))
     assert await owner.values("job").read("a") == b"1"
     await run(world, lambda v, o: delete_resource(v, "job", o))
-    assert not (await world.store.read(prefixes=(keys.STORED_VALUES,))).items
+    assert not (await world.store.read(prefixes=(keys.RESOURCE_DATA,))).items
 
 
 async def test_removal_of_a_checkpoint_keeps_the_values_and_the_record_of_the_replicas(owner: Owner) -> None:

@@ -27,7 +27,7 @@ from quorate.model.base import replace
 from quorate.model.base import replace as changed
 from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused
-from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
+from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
 from quorate.node.config.identity import Identity, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
@@ -433,12 +433,14 @@ async def test_only_the_hash_of_a_token_is_stored(running: RunningNode) -> None:
 async def test_witness_host_refuses_a_cluster_with_an_unsafe_id_name_or_profile(
     running: RunningNode, odd: dict[str, str]
 ) -> None:
-    def answers(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
+    def answers(token: JoinToken, request: WitnessJoinRequest) -> WitnessJoinResponse:
         signed, authority, key_progress = running.world.signer.witness_keys(
             request.certificate_request, "third", "127.0.0.1"
         )
         given = {"cluster_id": str(uuid.UUID(int=1)), "cluster_name": "alpha", "profile": "fast", **odd}
-        return WitnessResponse(**given, nodes=(), certificate=signed, authority=authority, key_progress=key_progress)
+        return WitnessJoinResponse(
+            **given, nodes=(), certificate=signed, authority=authority, key_progress=key_progress
+        )
 
     with pytest.raises(Refused) as caught:
         join_as_witness(FilePaths(running.root / "third"), await running.token(), "third", "127.0.0.1", None, answers)

@@ -16,7 +16,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.records import Put
-from quorate.model.resources.workload import CORE_GROUP
+from quorate.model.resources.workload import CORE_GROUP_ID
 from quorate.node.service.watcher import Watcher
 from quorate.node.setup.create import core_group_records
 
@@ -58,7 +58,7 @@ async def test_first_start_writes_the_core_group_of_a_cluster_that_was_created_w
     await Watcher(node.context, node.decisions, ()).initialize_store()
     written = await node.context.store.read(keys=list(records))
     assert {item.key: item.value for item in written.items} == records
-    assert keys.INTENT_GROUP + CORE_GROUP in records
+    assert keys.INTENT_GROUP + CORE_GROUP_ID in records
 
 
 async def test_first_content_has_the_networks_that_were_named_at_creation(node: SmallNode) -> None:
@@ -67,7 +67,7 @@ async def test_first_content_has_the_networks_that_were_named_at_creation(node: 
     cluster = replace(replica.cluster, networks={"a": "192.0.2.0/24"}, client_networks={"front": "198.51.100.0/24"})
     node.context.saved_cluster = replace(replica, cluster=cluster)
     await Watcher(node.context, node.decisions, ()).initialize_store()
-    written = await node.context.store.read(prefixes=keys.CACHED)
+    written = await node.context.store.read(prefixes=keys.CACHED_PREFIXES)
     view = ClusterView().copy_with_writes([(item.key, item.value) for item in written.items])
     assert [(one.name, one.role) for one in view_networks(view)] == [("a", "both"), ("front", "client")]
     assert not discover_networks(view).networks

@@ -164,7 +164,7 @@ async def test_receiver_is_checked_changed_and_tested_and_its_secrets_are_not_sh
         await run(world, lambda view, change_context: create_receiver(view, OPS, change_context))
         shown = show_receiver(world, "ops")
         assert (shown.target, shown.secrets) == ("", ("url",))
-        assert b"chat.example.org" not in world.engine.engine.read(prefixes=[keys.SPEC_ALERT]).items[0].value
+        assert b"chat.example.org" not in world.engine.engine.read(prefixes=[keys.SPEC_ALERT_RECEIVER]).items[0].value
         open_now = AlertReceiverChange(target="https://chat.example.org/8", secrets={"url": None})
         await run(world, lambda view, change_context: change_receiver(view, "ops", open_now, change_context))
         assert show_receiver(world, "ops").secrets == ()

@@ -64,7 +64,7 @@ async def causes(world: NodeInMemory, month: str | None = None) -> dict[str, tup
 async def lose_node_1(world: NodeInMemory) -> None:
     """Node 1 was silent for 2 s when it was suspected, and is declared down 3 s later."""
     suspicion = SuspicionRecord(id="s", author=2, epoch=1, silent_ms=2000)
-    await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.a", suspicion=suspicion)))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="up", incarnation="1.a", suspicion=suspicion)))
 
 
 async def test_interruption_by_a_lost_node_counts_from_its_last_sign_of_life(world: NodeInMemory) -> None:
@@ -75,7 +75,7 @@ async def test_interruption_by_a_lost_node_counts_from_its_last_sign_of_life(wor
     follower.see()
     successor.see()
     world.now_s += 3
-    await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
     follower.see()
     successor.see()
     world.now_s += 1
@@ -152,7 +152,7 @@ async def test_restart_that_is_over_before_its_report_counts_as_well(world: Node
     known = world.view.facts[1, group].record
     (own,) = known.resources
     restarted = ResourceStatus(state="online", restarts=1, failed_at_s=world.now_s - 1, changed_at_s=world.now_s - 0.75)
-    await world.put((keys.status_group(1, group), replace(known, resources={own: restarted})))
+    await world.put((keys.group_status_key(1, group), replace(known, resources={own: restarted})))
     follower.see()
     follower.see()
     await follower.write()
@@ -192,7 +192,7 @@ async def test_time_without_a_majority_counts_for_groups_that_stopped(world: Nod
     world.now_s += 1000  # nobody records anything in this time
     restarted = Follower(world)
     await restarted.write()  # the records still say that node 1 is up
-    await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
     restarted.see()
     await restarted.write()
     world.now_s += 5

@@ -89,7 +89,7 @@ class Node:
             self.judge.begin_attempt()
             self.judge.end_attempt("no answer" if sign == "-" else "", self.now_s, self.now_s)
             if (result := self.judge.report_to_write()) is not None:
-                self.cluster.put(keys.status_check(1, "c"), result)
+                self.cluster.put(keys.check_status_key(1, "c"), result)
             letters += result.state[0] if result is not None else "."
         return letters
 
@@ -114,7 +114,9 @@ def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_
     node = Node(CheckSpec(name="c"))
     assert node.written("++") == "p."
     node.judge.begin_attempt()
-    node.cluster.put(keys.status_check(2, "c"), CheckReport(incarnation=node.cluster.incarnation(2), state="failed"))
+    node.cluster.put(
+        keys.check_status_key(2, "c"), CheckReport(incarnation=node.cluster.incarnation(2), state="failed")
+    )
     node.judge.end_attempt("", 5.0, 5.0)
     assert (node.judge.report_to_write(), node.judge.needs_recheck()) == (None, True), (
         "this try began before the failure"
@@ -149,7 +151,7 @@ async def test_task_reports_results_tries_at_once_if_asked_and_forgets_deleted_c
         await world.store.commit([], [Put(keys.SPEC_CHECK + "c", encode(spec))])
         await until("passed")
         failed = CheckReport(incarnation=view.authority.members[other].record.incarnation, state="failed")
-        done = await world.store.commit([], [Put(keys.status_check(other, "c"), encode(failed))])
+        done = await world.store.commit([], [Put(keys.check_status_key(other, "c"), encode(failed))])
         await until("passed", done.position.revision)
         spec = CheckSpec(name="C", targets=("link:missing0",), failures=1)
         await world.store.commit([], [Put(keys.SPEC_CHECK + "c", encode(spec))])

@@ -76,7 +76,7 @@ async def test_old_changes_are_removed_from_the_history_with_their_previous_valu
         "quarantine_threshold=15",
         "quarantine_threshold=14",
     ]
-    values = await world.store.read(prefixes=(keys.PAST, keys.TOKEN))
+    values = await world.store.read(prefixes=(keys.CHANGE_VALUES, keys.TOKEN))
     assert len(values.items) == 4
     with pytest.raises(Refused) as caught:
         await diff_revisions(world, "3", "", "")
@@ -252,7 +252,9 @@ async def test_local_copy_is_renewed_only_after_a_change_and_contains_no_tokens(
     await keeper.check()
     kept = read_archive(path.read_bytes(), "it")
     assert kept.manifest.revision == world.view.position.revision
-    assert not [entry.key for entry in kept.entries if entry.key.startswith((keys.TOKEN, keys.AUDIT, keys.PAST))]
+    assert not [
+        entry.key for entry in kept.entries if entry.key.startswith((keys.TOKEN, keys.AUDIT, keys.CHANGE_VALUES))
+    ]
     assert path.stat().st_mode & 0o777 == 0o600
 
 

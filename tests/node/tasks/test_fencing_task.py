@@ -25,7 +25,7 @@ from quorate.model.cluster.fencing import FenceDevice, FenceHistory
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put, WatchEvent
-from quorate.model.security.secret import fence_binding
+from quorate.model.security.secret import fence_associated_data
 from quorate.node.tasks.fencing import SELF_FENCE_GRACE_S, FencingTask
 from quorate.ports.fencing import AgentResult
 
@@ -54,14 +54,14 @@ class World:
         records: list[tuple[str, Value]] = [(keys.COORDINATOR, CoordinatorRecord(node=1, epoch=1))]
         for node in (1, 2, 3):
             records.append((f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"node{node}")))
-            records.append((keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a")))
-        records += [(keys.SPEC_FENCE + one.name, one) for one in self.devices]
+            records.append((keys.member_key(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a")))
+        records += [(keys.SPEC_FENCE_DEVICE + one.name, one) for one in self.devices]
         await self.put(*records)
         await self.suspect()
 
     async def suspect(self, suspicion: str = SUSPICION.id) -> None:
         record = replace(SUSPICION, id=suspicion)
-        await self.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=record)))
+        await self.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=record)))
 
     async def put(self, *records: tuple[str, Value]) -> None:
         await self.store.client("others").commit((), [Put(key, encode(value)) for key, value in records])
@@ -136,7 +136,7 @@ async def test_fencing_proof_is_written_after_repeated_failures_of_the_database(
 
 async def test_fence_agent_gets_its_secret_and_the_history_names_an_unreadable_one() -> None:
     keys = Keyring(lambda: KEYS)
-    pin = keys.seal("hush", fence_binding("ipmi", "pin"), "1")
+    pin = keys.seal("hush", fence_associated_data("ipmi", "pin"), "1")
     async with world(device("copied", secrets={"pin": pin}), device("ipmi", level=2, secrets={"pin": pin})) as made:
         assert await made.fence()
         assert [call["pin"] for call in made.agents.calls] == ["hush"]
@@ -170,7 +170,7 @@ async def test_fencing_is_retried_and_no_proof_is_written_if_every_call_fails(
 
 async def test_node_that_cleared_the_suspicion_is_not_fenced_although_the_replica_is_old() -> None:
     async with world(device("ipmi")) as made:
-        back = Put(keys.member(3), encode(MemberRecord(node=3, state="up", incarnation="3.a")))
+        back = Put(keys.member_key(3), encode(MemberRecord(node=3, state="up", incarnation="3.a")))
         await made.store.client("node3").commit((), [back])
         assert not await made.fence()
         assert made.agents.calls == []
@@ -182,7 +182,7 @@ async def test_node_that_clears_the_suspicion_during_the_call_is_not_recorded_as
         called = made.agents.call
 
         async def slow(agent: str, inputs: object, timeout_s: float) -> AgentResult:
-            await made.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a")))
+            await made.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a")))
             return await called(agent, inputs, timeout_s)  # type: ignore[arg-type]
 
         made.agents.call = slow  # type: ignore[method-assign]
@@ -214,7 +214,7 @@ async def test_a_node_that_clears_the_suspicion_is_never_switched_off() -> None:
 
         async def suspect_and_clear(step: int) -> None:
             if step % 4 == 0:
-                await made.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a")))
+                await made.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a")))
             elif step % 4 == 1:
                 await made.suspect(f"1.a.{step}")
 
@@ -238,7 +238,7 @@ async def test_a_machine_that_has_just_booted_is_not_switched_off(sign: str) -> 
         if sign == "heartbeat":
             made.heard = (Heard(peer=Peer(3, ""), epoch=0, up=False, acting=False, silent=False),)
         else:
-            await made.put((keys.join(3), JoinRequest(node=3, incarnation="3.b")))
+            await made.put((keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b")))
         await made.run(50)
         assert made.agents.calls == []
 

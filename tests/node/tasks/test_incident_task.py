@@ -74,7 +74,7 @@ async def move_web(world: NodeInMemory, *followers: Follower) -> int:
     await world.assign("web", 2, 3, cause="moved")
     see(101.0, keys.ASSIGNMENT + group)
     await world.report_desired_states("web")
-    see(101.5, keys.status_group(2, group))
+    see(101.5, keys.group_status_key(2, group))
     for follower in followers:
         follower.now_s += MOVE_QUIET_PERIOD_S
     return asked
@@ -94,7 +94,9 @@ async def test_history_and_events_tell_how_a_requested_move_went(world: NodeInMe
     newest = (await list_history(world, PageRequest(limit=1), "")).changes[0]
     assert (newest.revision, newest.result) == (asked, sentence)
     shown = (await show_change(world, str(asked))).moved_groups
-    assert [(one.group, one.former, one.owner, one.duration_ms) for one in shown] == [("web", "node1", "node2", 1500)]
+    assert [(one.group, one.previous_owner, one.owner, one.duration_ms) for one in shown] == [
+        ("web", "node1", "node2", 1500)
+    ]
     assert change_line(Clock(NOW, ""), newest).more == f"new disk; {sentence}"
     assert [(event.kind, event.what) for event in world.recent_events(1)] == [("moves_ended", sentence)]
 
@@ -102,14 +104,16 @@ async def test_history_and_events_tell_how_a_requested_move_went(world: NodeInMe
 async def test_failovers_are_counted_by_the_node_that_records_their_incident(world: NodeInMemory) -> None:
     coordinator, other = Follower(world, leads=True), Follower(world, leads=False)
     lost = MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")
-    await world.put((keys.member(1), lost))
+    await world.put((keys.member_key(1), lost))
     for follower in (coordinator, other):
-        follower.task.on_change([keys.member(1)])
+        follower.task.on_change([keys.member_key(1)])
     await world.assign("web", 2, 2, cause="node_lost")
     await world.report_desired_states("web")
     for follower in (coordinator, other):
         follower.now_s += 2.0
-        follower.task.on_change([keys.ASSIGNMENT + world.group_id("web"), keys.status_group(2, world.group_id("web"))])
+        follower.task.on_change(
+            [keys.ASSIGNMENT + world.group_id("web"), keys.group_status_key(2, world.group_id("web"))]
+        )
         await follower.write()
     assert coordinator.measurements.failovers == {"node_lost": 1, "resource_failed": 0, "suspension": 0}
     assert coordinator.measurements.phases["start"].total_s + coordinator.measurements.phases["decide"].total_s == 2.0
@@ -117,7 +121,7 @@ async def test_failovers_are_counted_by_the_node_that_records_their_incident(wor
 
 
 async def test_only_the_newest_records_of_moves_are_kept(world: NodeInMemory) -> None:
-    group = MovedGroup(id="g", name="g", former=1, owner=2, outcome="online")
+    group = MovedGroup(id="g", name="g", previous_owner=1, owner=2, outcome="online")
     for revision in range(PLANNED_MOVES_KEPT):
         old = PlannedMoves(revision=revision, groups=(group,))
         await world.put((f"{keys.PLANNED_MOVES}{revision}", old))

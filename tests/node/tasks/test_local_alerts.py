@@ -165,9 +165,16 @@ async def test_failed_message_is_repeated_only_while_it_is_true(node: Node) -> N
 
 async def test_node_that_boots_alone_uses_its_local_copy_after_two_minutes(node: Node) -> None:
     ops = node.world.view.alert_receivers["ops"].record
-    await node.world.put((keys.SPEC_ALERT + "a", replace(ops, name="a")))  # its secret was sealed for another receiver
+    await node.world.put(
+        (keys.SPEC_ALERT_RECEIVER + "a", replace(ops, name="a"))
+    )  # its secret was sealed for another receiver
     copy = build_archive(
-        await node.world.store.read(prefixes=keys.CACHED), cluster_spec(), "node3", node.world.wall_time(), "", ""
+        await node.world.store.read(prefixes=keys.CACHED_PREFIXES),
+        cluster_spec(),
+        "node3",
+        node.world.wall_time(),
+        "",
+        "",
     )
     node.context.file_paths.store_snapshot.write_bytes(copy.archive)
     node.context.view = ClusterView()

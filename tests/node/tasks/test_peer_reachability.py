@@ -12,7 +12,7 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.messages import Heard, Peer
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.quorum.store_member import MemberStatus
+from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.tasks.peer_reachability import CHECK_MEMBERS_EVERY, MAX_MISSES, PeerReachabilityTask
 
 NOBODY = "http://127.0.0.1:9"
@@ -45,7 +45,7 @@ async def test_node_with_heartbeats_but_an_unreachable_database_is_reported(tmp_
         for _ in range(CHECK_MEMBERS_EVERY * MAX_MISSES):
             await watch.check()
         assert watch.problems()
-        await world.put((keys.status(2, "store"), MemberStatus(node=2, incarnation="2.a", fails=True)))
+        await world.put((keys.node_status_key(2, "store"), EtcdMemberStatus(node=2, incarnation="2.a", fails=True)))
         for _ in range(CHECK_MEMBERS_EVERY):
             await watch.check()
         assert not watch.problems(), "node2 says itself why its database does not serve"

@@ -11,7 +11,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.cluster.membership import FormingRecord
+from quorate.model.cluster.membership import ClusterFormationRecord
 from quorate.node.tasks.read_position import ReadPosition, ReadPositionTask
 
 READ = ReadPosition(generation=1, revision=100, formed=40)
@@ -37,7 +37,7 @@ async def test_new_service_compares_the_saved_read_position_with_the_database(
     path = context.file_paths.read_position
     path.parent.mkdir(parents=True)
     assert not await ReadPositionTask(context).is_ahead(), "a new node has read nothing"
-    await world.put((keys.FORMED, FormingRecord(epoch=3, at_s=1.0)))
+    await world.put((keys.CLUSTER_FORMATION, ClusterFormationRecord(epoch=3, at_s=1.0)))
     position, formed = world.view.position, world.view.formed
     assert formed is not None
     same = ReadPosition(generation=position.generation, revision=position.revision, formed=formed.revision)
@@ -59,5 +59,5 @@ async def test_position_is_saved_in_a_cluster_that_was_formed_only_once(world: N
         while not context.file_paths.read_position.exists():  # noqa: ASYNC110 - a file has no event
             await asyncio.sleep(0.05)
         saving.cancel()
-    await world.put((keys.FORMED, FormingRecord(epoch=3, at_s=1.0)))
+    await world.put((keys.CLUSTER_FORMATION, ClusterFormationRecord(epoch=3, at_s=1.0)))
     assert not await ReadPositionTask(context).is_ahead()

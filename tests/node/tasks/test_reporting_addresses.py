@@ -30,9 +30,9 @@ async def test_node_reports_its_addresses_only_if_no_other_machine_is_up_under_i
     context = GivenContext(world.view, world.store, node=1)
     context.is_coordinator = False
     context.membership.incarnation = OWN
-    await world.put((keys.member(1), MemberRecord(node=1, state=state, incarnation=listed, proof="lease_over")))
+    await world.put((keys.member_key(1), MemberRecord(node=1, state=state, incarnation=listed, proof="lease_over")))
     if asks:
-        await world.put((keys.join(1), JoinRequest(node=1, incarnation=OWN)))
+        await world.put((keys.join_request_key(1), JoinRequest(node=1, incarnation=OWN)))
     before = world.view.adapters.get(1)
     assert await NetworkTask(context)._write()
     await world.caught_up()

@@ -21,7 +21,7 @@ from quorate.files.processes import read_process
 from quorate.model import keys
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.resources.maintenance import Maintenance
-from quorate.model.resources.replication import Adoption, ReplicationRecord
+from quorate.model.resources.replication import DataAdoption, ReplicationRecord
 from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_TIMEOUT_S, REPORT_STOPPED_S, UnmanagedServerTask
 from quorate.resources.server_processes import REDIS_IDENTITY
 
@@ -79,7 +79,9 @@ async def test_server_is_only_reported_while_a_person_may_need_it(node: Node, wh
     elif why == "stopped":
         node.cluster.intent(persistent_state=False)
     else:
-        data, adoption = {"new": ("", None), "adoption": ("7", Adoption(node=1)), "other database": ("8", None)}[why]
+        data, adoption = {"new": ("", None), "adoption": ("7", DataAdoption(node=1)), "other database": ("8", None)}[
+            why
+        ]
         node.cluster.put(f"{keys.REPLICATION}db", ReplicationRecord(data=data, adoption=adoption))
     with lookalike("postgres", node.data) as server:
         assert await node.search(0, 0, GRACE_S) == ["unmanaged_server_runs"]

@@ -10,7 +10,7 @@ from in_memory.commands_run import make_group, make_resource
 from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext
 
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask
 
@@ -37,7 +37,7 @@ async def test_node_reports_the_version_of_a_used_type_or_why_it_cannot_use_it(
         await make_resource(world, "program")
         task = TypeReportTask(GivenContext(world.view, world.store), lambda: types)
 
-        async def next_report(previous: TypesStatus) -> TypesStatus:
+        async def next_report(previous: ResourceTypesStatus) -> ResourceTypesStatus:
             task.wake.trigger()
             async with asyncio.timeout(30.0):
                 while (known := world.view.types.get(1)) is None or known.record == previous:  # noqa: ASYNC110
@@ -46,7 +46,7 @@ async def test_node_reports_the_version_of_a_used_type_or_why_it_cannot_use_it(
 
         async with asyncio.TaskGroup() as group:
             running = group.create_task(task.run())
-            first = await next_report(TypesStatus())
+            first = await next_report(ResourceTypesStatus())
             assert (list(first.versions), first.unusable) == (["own"], {})
             file.write_text("import nothing_like_this")
             second = await next_report(first)

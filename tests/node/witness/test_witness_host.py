@@ -29,9 +29,9 @@ from quorate.files.log_rotation import MAX_LOG_BYTES
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
-from quorate.model.quorum.member_log import MemberLog
-from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRecord, WitnessStatus
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec
+from quorate.model.quorum.member_log import RaftLogPosition
+from quorate.model.quorum.witness_host import EnrolledWitness, WitnessHostState, WitnessPeerNode, WitnessStatus
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_signer import CertificateSigner
@@ -66,7 +66,7 @@ def joined(root: Path) -> WitnessDirectory:
     with socket.create_server((HERE, 0)) as free:
         port = free.getsockname()[1]
     directory.write_record(
-        WitnessRecord(
+        WitnessHostState(
             cluster_id="c", cluster_name="alpha", profile="fast", name="third", address=HERE, peer_port=port, nodes=()
         )
     )
@@ -235,7 +235,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
 
 
 async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_data_of_it(tmp_path: Path) -> None:
-    newer, older = MemberLog("a1", 70), MemberLog("a1", 60)
+    newer, older = RaftLogPosition("a1", 70), RaftLogPosition("a1", 60)
     async with faces_world(tmp_path) as world:
         server = ApiServer()
         await server.start(world, None, [(HERE, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
@@ -256,9 +256,13 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
 
 async def test_witness_host_notices_by_itself_that_only_the_directory_of_its_member_is_older(tmp_path: Path) -> None:
     directory = joined(tmp_path)
-    await SeenWitnessLog(directory.seen_log).newest(MemberLog("a1", 70), note=True)
-    assert await WitnessMemberAge(directory).may_start(MemberLog("a1", 60), (), 0.0) == LogRollback((QUORUM_VOTER,))
-    assert await WitnessMemberAge(directory).may_start(MemberLog("a2", 60), (), 0.0) == "start", "it is a new member"
+    await SeenWitnessLog(directory.seen_log).newest(RaftLogPosition("a1", 70), note=True)
+    assert await WitnessMemberAge(directory).may_start(RaftLogPosition("a1", 60), (), 0.0) == LogRollback(
+        (QUORUM_RESOURCE_VOTER_ID,)
+    )
+    assert await WitnessMemberAge(directory).may_start(RaftLogPosition("a2", 60), (), 0.0) == "start", (
+        "it is a new member"
+    )
 
 
 def test_report_of_missing_data_counts_only_for_the_members_that_it_names() -> None:
@@ -272,9 +276,9 @@ def test_report_of_missing_data_counts_only_for_the_members_that_it_names() -> N
 # ---------------------------------------------------------------- leaving
 
 
-def witnessed(number: int, *, peer_port: int = 1, api_port: int = 1, key: str = "") -> WitnessedNode:
+def witnessed(number: int, *, peer_port: int = 1, api_port: int = 1, key: str = "") -> WitnessPeerNode:
     """Return a node on this machine, as the witness host knows it."""
-    return WitnessedNode(
+    return WitnessPeerNode(
         node=number,
         name=f"node{number}",
         fabric_address=HERE,
@@ -291,7 +295,7 @@ async def nodes_that_list(directory: WitnessDirectory, *lists: str | None) -> As
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     context.load_cert_chain(directory.pki / key_names.NODE_CERT_FILE, directory.pki / key_names.NODE_KEY_FILE)
     async with contextlib.AsyncExitStack() as running:
-        nodes = list[WitnessedNode]()
+        nodes = list[WitnessPeerNode]()
         for number, url in enumerate(lists, 1):
 
             async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, url: str | None = url) -> None:

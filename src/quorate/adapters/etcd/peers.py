@@ -14,7 +14,7 @@ import msgspec
 
 from quorate.adapters.etcd.messages import Member
 from quorate.model.base import DECODING_ERRORS, CorruptData, LocalValue, decode, replace
-from quorate.model.quorum.etcd_versions import format_version, numbers
+from quorate.model.quorum.etcd_versions import format_version, parse_etcd_version
 from quorate.model.quorum.witness_host import WitnessStatus
 
 ROUND_TRIP_TIMEOUT_S: Final = 1.0
@@ -124,7 +124,9 @@ def parse_versions(body: bytes) -> tuple[str, str]:
         found = msgspec.json.decode(body, type=_Versions)
     except DECODING_ERRORS:
         return "", ""
-    return format_version(numbers(found.etcdserver)), format_version(numbers(found.etcdcluster)[:2])
+    return format_version(parse_etcd_version(found.etcdserver)), format_version(
+        parse_etcd_version(found.etcdcluster)[:2]
+    )
 
 
 def parse_members(body: bytes, where: str) -> tuple[Member, ...]:

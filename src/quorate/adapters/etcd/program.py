@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Literal
 
 from quorate.model.base import LocalValue
-from quorate.model.quorum.etcd_versions import numbers
+from quorate.model.quorum.etcd_versions import parse_etcd_version
 
 ETCD_BINARY_ENV_VAR = "QUORATE_ETCD"
 BUNDLED_BINARY = Path(sys.prefix) / "bin" / "etcd"
@@ -92,7 +92,7 @@ class EtcdBinaryNotFound(Exception):
 
 def etcd_argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
     """Return an etcd member's command line. `version` is the binary's version, or empty if unknown."""
-    is_new = numbers(version) >= (3, 7)
+    is_new = parse_etcd_version(version) >= (3, 7)
     prefix = "" if is_new else "experimental-"
     scheme = "http" if settings.tls is None else "https"
     client, peer = f"{scheme}://{settings.client}", f"{scheme}://{settings.peer}"

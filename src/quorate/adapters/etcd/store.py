@@ -29,15 +29,15 @@ from quorate.adapters.etcd.messages import (
 )
 from quorate.adapters.etcd.watching import WatchBroken, WatchState, decode_key, encode_key, range_end
 from quorate.model.records import (
-    Absent,
     CommitResult,
-    Equals,
     Guard,
+    KeyAbsent,
+    KeyUnchanged,
     KeyValue,
-    Position,
     Put,
+    StorePosition,
     StoreSnapshot,
-    Unchanged,
+    ValueEquals,
     WatchBatch,
     Write,
 )
@@ -73,7 +73,7 @@ class EtcdStore:
         self._etcd_client = etcd_client
         self._known_revision = 0
 
-    def note_position(self, position: Position) -> None:
+    def note_position(self, position: StorePosition) -> None:
         """Record a revision that etcd is known to have reached, so that watches can detect that they lag.
 
         It may come from another node's heartbeat. Revisions from before or after a restore (other generations) are
@@ -172,8 +172,8 @@ class EtcdStore:
                     yield batch
                 watch_state.check_lag(self._known_revision, now())
 
-    def _position_of(self, txn_response: TxnResponse) -> Position:
-        position = Position(self.generation, txn_response.header.revision)
+    def _position_of(self, txn_response: TxnResponse) -> StorePosition:
+        position = StorePosition(self.generation, txn_response.header.revision)
         self.note_position(position)
         return position
 
@@ -195,11 +195,11 @@ def _write(write: Write) -> RequestOp:
 def _compare(guard: Guard) -> Compare:
     key = encode_key(guard.key)
     match guard:
-        case Absent():
+        case KeyAbsent():
             return Compare(key, "CREATE", create_revision=0)
-        case Unchanged(mod_revision=mod_revision):
+        case KeyUnchanged(mod_revision=mod_revision):
             return Compare(key, "MOD", mod_revision=mod_revision)
-        case Equals(value=value):
+        case ValueEquals(value=value):
             return Compare(key, "VALUE", value=value)
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Annotated, BinaryIO, Final
 
 from quorate.adapters.etcd.protobuf import Message, decode
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 
 _LENGTH: Final = struct.Struct("<Q")
 _METADATA, _ENTRY, _SNAPSHOT = b"\x08\x01", b"\x08\x02", b"\x08\x05"
@@ -43,7 +43,7 @@ class UnreadableWal(Exception):
     """Raised if the WAL cannot be parsed. etcd reports the details when it starts."""
 
 
-def read_wal_end(data_dir: Path) -> MemberLog | None:
+def read_wal_end(data_dir: Path) -> RaftLogPosition | None:
     """Return the member ID and last log index, or None if there is no WAL yet. Raises UnreadableWal."""
     try:
         found = None
@@ -56,7 +56,7 @@ def read_wal_end(data_dir: Path) -> MemberLog | None:
     return found
 
 
-def has_wrong_member_id(end: MemberLog | None, member: str) -> bool:
+def has_wrong_member_id(end: RaftLogPosition | None, member: str) -> bool:
     """Return True if the WAL has no Raft entry and belongs to an etcd member ID other than `member` (hex).
 
     Such a member never receives entries. A new member gets its ID from a peer, and a restarting peer lists removed
@@ -65,7 +65,7 @@ def has_wrong_member_id(end: MemberLog | None, member: str) -> bool:
     return end is not None and end.member != member and not end.last_entry
 
 
-def _end_of(path: Path) -> MemberLog | None:
+def _end_of(path: Path) -> RaftLogPosition | None:
     """Return the member ID and last log index in one WAL file. The index is 0 if it has no entry yet."""
     newest: dict[bytes, bytes] = {}  # a later entry overwrites an uncommitted one with the same index
     received = 0
@@ -79,7 +79,7 @@ def _end_of(path: Path) -> MemberLog | None:
     data = {kind: decode(record, _Record).data for kind, record in newest.items()}
     member = decode(data.get(_METADATA, b""), _Metadata).member
     written = decode(data.get(_ENTRY, b""), _Entry).number
-    return MemberLog(f"{member:x}", max(written, received)) if member else None
+    return RaftLogPosition(f"{member:x}", max(written, received)) if member else None
 
 
 def _records(file: BinaryIO) -> Iterator[bytes]:

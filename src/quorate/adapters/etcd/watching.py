@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Event, WatchCreateRequest, WatchResponse
-from quorate.model.records import Position, WatchBatch, WatchEvent
+from quorate.model.records import StorePosition, WatchBatch, WatchEvent
 from quorate.ports.store import Compacted
 
 
@@ -79,7 +79,7 @@ class WatchState:
         if not new_events:
             return None
         self.revision = max(event.kv.mod_revision for event in new_events)
-        return WatchBatch(Position(self._generation, self.revision), tuple(_change(event) for event in new_events))
+        return WatchBatch(StorePosition(self._generation, self.revision), tuple(_change(event) for event in new_events))
 
     def check_lag(self, known_revision: int, now: float) -> None:
         """Raise WatchBroken if the watch has lagged behind the highest known revision for too long."""
@@ -100,7 +100,7 @@ class WatchState:
         if revision < self.revision:
             return None  # this member is behind the member that was watched before
         self.revision = revision
-        return WatchBatch(Position(self._generation, revision), ())
+        return WatchBatch(StorePosition(self._generation, revision), ())
 
 
 def encode_key(key: str) -> bytes:

@@ -28,7 +28,7 @@ from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbo
 from quorate.adapters.process.weak_sandbox import SubreaperSandbox
 from quorate.files.lab_isolation import has_weak_isolation
 from quorate.model.base import LocalValue
-from quorate.model.security.secret_mask import complete_lines
+from quorate.model.security.secret_mask import decode_complete_lines
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
 
@@ -293,7 +293,7 @@ class Launcher:
             if rest >= 0:
                 output = self._forward_output(rest, ReadOutput("", 0, ""), launch.secrets, on_line)
                 sandbox.ended.add_done_callback(lambda _: output.close())
-        return end, complete_lines(bytes(data), MAX_CALL_OUTPUT_BYTES)
+        return end, decode_complete_lines(bytes(data), MAX_CALL_OUTPUT_BYTES)
 
     def _forward_output(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]

@@ -12,14 +12,14 @@ from quorate.adapters.quorum_storage.witness_credentials import read_credentials
 from quorate.adapters.quorum_storage.witness_objects import CAS_TEST_WRITER_COUNT, ObjectStoreWitness
 from quorate.adapters.quorum_storage.witness_share import FileShareWitness
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.light_address import LightKind, ShareAddress, parse_light_address
+from quorate.model.quorum.light_address import LightWitnessKind, ShareAddress, parse_light_witness_address
 from quorate.ports.light_witness import LightWitness
 
 T = TypeVar("T")
 
 
 def open_light_witness(
-    kind: LightKind, path: str, cluster: str, *, credentials: Path, timeout_s: float
+    kind: LightWitnessKind, path: str, cluster: str, *, credentials: Path, timeout_s: float
 ) -> LightWitness:
     """Return the adapter for a file share, S3 or Azure witness, without contacting it. Raises Refused.
 
@@ -27,7 +27,7 @@ def open_light_witness(
     WitnessLost after `timeout_s`.
     """
     problems: list[Problem] = []
-    address = _collect_problems(problems, lambda: parse_light_address(kind, path))
+    address = _collect_problems(problems, lambda: parse_light_witness_address(kind, path))
     if kind == "share":
         read = None
     else:

@@ -21,7 +21,7 @@ from quorate.adapters.quorum_storage.object_client import ObjectStoreClient, ope
 from quorate.adapters.quorum_storage.witness_credentials import ObjectStoreCredentials
 from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address
-from quorate.model.quorum.light_witness import MAX_RECORD_BYTES
+from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import Pool, in_thread, use_pool
 
@@ -134,9 +134,9 @@ class Bucket:
             return None
         if not (etag := found.meta["e_tag"]):
             raise BucketUnavailable(f"{self._bucket_text}: object {name} has no ETag")
-        if found.meta["size"] > MAX_RECORD_BYTES:
+        if found.meta["size"] > MAX_WITNESS_RECORD_BYTES:
             raise BucketUnavailable(
-                f"{self._bucket_text}: object {name} is larger than {MAX_RECORD_BYTES} bytes, so no node wrote it"
+                f"{self._bucket_text}: object {name} is larger than {MAX_WITNESS_RECORD_BYTES} bytes, so no node wrote it"
             )
         return StoredObject(bytes(found.bytes()), etag)
 

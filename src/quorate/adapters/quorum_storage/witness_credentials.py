@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
 
-from quorate.model.problems import Problem, Refused, error, similar_name
+from quorate.model.problems import Problem, Refused, error, suggest_name
 
 _MAX_SIZE_BYTES: Final = 1 << 20
 _KEYS: Final = {
@@ -131,5 +131,5 @@ def _certificates(path: Path, ca_file: Path) -> bytes:
 
 
 def _unknown(path: Path, name: str, key: str, known: tuple[str, ...]) -> Problem:
-    near = similar_name(key, known)
+    near = suggest_name(key, known)
     return error("light_credentials_unknown", where=str(path), similar=near, name=name, known=", ".join(known))

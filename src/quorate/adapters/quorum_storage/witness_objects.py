@@ -19,7 +19,7 @@ from typing import Final
 from quorate.adapters.quorum_storage.object_bucket import Bucket, BucketAccessDenied, BucketUnavailable, StoredObject
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.light_witness import LightRecord
+from quorate.model.quorum.light_witness import LightWitnessRecord
 from quorate.ports.light_witness import WitnessLost
 
 CAS_TEST_WRITER_COUNT: Final = 5
@@ -55,7 +55,7 @@ class ObjectStoreWitness:
                 problems.append(error("witness_store_cannot_remove", where="witness", problem=lost, object=left))
         return tuple(problems)
 
-    async def read(self) -> LightRecord | None:
+    async def read(self) -> LightWitnessRecord | None:
         """Return the witness record from the object store, or None if there is none. Raises WitnessLost."""
         try:
             found = await self._bucket.get(self._name)
@@ -63,7 +63,7 @@ class ObjectStoreWitness:
         except (BucketUnavailable, CorruptData) as lost:
             raise WitnessLost(str(lost)) from lost
 
-    async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
+    async def swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
         """Compare-and-swap the witness record. Return True if it was replaced. Raises WitnessLost."""
         try:
             async with asyncio.timeout(self._timeout_s):
@@ -76,7 +76,7 @@ class ObjectStoreWitness:
         except (BucketUnavailable, CorruptData) as lost:
             raise WitnessLost(str(lost)) from lost
 
-    async def _write(self, found: StoredObject | None, wanted: LightRecord) -> bool:
+    async def _write(self, found: StoredObject | None, wanted: LightWitnessRecord) -> bool:
         content = encode(wanted)
         try:
             etag = await self._bucket.put(self._name, content, replaces=found.etag if found is not None else None)
@@ -88,11 +88,11 @@ class ObjectStoreWitness:
             raise  # the request may still be executed later
         return etag is not None or await self._is_stored(wanted)
 
-    async def _is_stored(self, wanted: LightRecord) -> bool:
+    async def _is_stored(self, wanted: LightWitnessRecord) -> bool:
         return self._record(await self._bucket.get(self._name)) == wanted
 
-    def _record(self, found: StoredObject | None) -> LightRecord | None:
-        return decode(found.content, LightRecord, self._bucket.key(self._name)) if found is not None else None
+    def _record(self, found: StoredObject | None) -> LightWitnessRecord | None:
+        return decode(found.content, LightWitnessRecord, self._bucket.key(self._name)) if found is not None else None
 
     # Testing conditional writes
 

@@ -21,7 +21,7 @@ from quorate.adapters.quorum_storage.worker import StorageIoThread
 from quorate.files.paths import locate_file, open_regular, read_head, try_fsync_directory
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.light_witness import MAX_RECORD_BYTES, LightRecord
+from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES, LightWitnessRecord
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.quorum_storage import StorageLost
 
@@ -47,14 +47,14 @@ class FileShareWitness:
         except StorageLost as lost:
             return (error("witness_share_unusable", where="share", problem=lost),)
 
-    async def read(self) -> LightRecord | None:
+    async def read(self) -> LightWitnessRecord | None:
         """Return the newest version of the witness record, or None if there is none. Raises WitnessLost."""
         try:
             return await self._worker.run(self._read)
         except StorageLost as lost:
             raise WitnessLost(str(lost)) from lost
 
-    async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
+    async def swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
         """Compare-and-swap the witness record. Return False if another node changed it. Raises WitnessLost."""
         try:
             return await self._worker.run(lambda: self._swap(expected, wanted))
@@ -89,14 +89,14 @@ class FileShareWitness:
             return []
         return sorted(int(found[1]) for name in names if (found := _GENERATION.fullmatch(name)))
 
-    def _read(self) -> LightRecord | None:
+    def _read(self) -> LightWitnessRecord | None:
         found = self._generations()
         if not found:
             return None
         path = self._directory(found[-1]) / "record"
-        return decode(read_head(str(path), MAX_RECORD_BYTES), LightRecord, str(path))
+        return decode(read_head(str(path), MAX_WITNESS_RECORD_BYTES), LightWitnessRecord, str(path))
 
-    def _swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
+    def _swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
         if self._read() != expected:
             return False
         if not self._path.is_dir():

@@ -14,7 +14,7 @@ from quorate.adapters.scsi.commands import (
     ScsiTransport,
     ServiceAction,
 )
-from quorate.model.text.formatting import readable
+from quorate.model.text.formatting import humanize_identifier
 
 MAX_COMMAND_ATTEMPTS: Final = 8
 """Maximum attempts per command. A device reports UNIT ATTENTION once per event, and can briefly be BUSY."""
@@ -74,7 +74,7 @@ class ReservationClient:
 
     def _send(self, action: ServiceAction, key: int, new_key: int) -> None:
         command, parameters = commands.reserve_out_command(action, key, new_key, self._reservation_type)
-        self._try(lambda: self._transport.send(command, parameters), readable(action.name.lower()))
+        self._try(lambda: self._transport.send(command, parameters), humanize_identifier(action.name.lower()))
 
     def _try(self, attempt: Callable[[], ScsiResponse], what: str) -> ScsiResponse:
         for _ in range(MAX_COMMAND_ATTEMPTS):

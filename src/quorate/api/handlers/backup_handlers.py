@@ -11,7 +11,7 @@ from quorate.control.history import past_changes as history_reading
 from quorate.control.history import revert as reverting
 from quorate.model.backup.archive import BackupArchive, BackupRequest
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
-from quorate.model.history.changes import Difference, RevertRequest
+from quorate.model.history.changes import ConfigurationDiff, RevertRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.history import PastChanges
 
@@ -22,9 +22,9 @@ async def take_backup(call: ApiCall[BackupRequest]) -> BackupArchive:
     Secrets are included only if the request has a key derived from a passphrase.
     """
     await execute(call.context, backup.audit_backup, call.change_context())
-    keys = read_keyring_text(call.body.key) if call.body.pass_phrase is not None else None
+    keys = read_keyring_text(call.body.key) if call.body.passphrase is not None else None
     reason = call.query.get("reason", "")
-    return await backup.take_backup(call.context, call.author, reason, call.body.pass_phrase, keys)
+    return await backup.take_backup(call.context, call.author, reason, call.body.passphrase, keys)
 
 
 async def restore_backup(call: ApiCall[RestoreRequest]) -> RestoreResult:
@@ -42,7 +42,7 @@ async def list_history(call: ApiCall[NoInput]) -> PastChanges:
     return await history_reading.list_history(call.context, call.page, about, text)
 
 
-async def diff_configuration(call: ApiCall[NoInput]) -> Difference:
+async def diff_configuration(call: ApiCall[NoInput]) -> ConfigurationDiff:
     """Return the differences between the configurations at `since` and at `until` (default: now).
 
     `object` is the name or id of an object.

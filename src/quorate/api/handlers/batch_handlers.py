@@ -21,7 +21,7 @@ from quorate.control.execution.lookup import find_group, find_resource
 from quorate.control.execution.wait import WaitCondition, all_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
@@ -136,7 +136,7 @@ def _require_untouched_resource(view: ClusterView, request: ChangeRequest, chang
     # An unknown name may refer to a resource that an earlier request creates, renames or moves.
     is_touched = spec.id in changed if spec is not None else bool(changed)
     if request.method == "PATCH" and kind in {"resources", "properties"} and is_touched:
-        method, path = quoted(request.method), quoted(request.path)
+        method, path = quote_name(request.method), quote_name(request.path)
         raise Refused([error("change_not_combinable", where="path", method=method, path=path)])
     if kind in {"resources", "properties"}:
         changed.add(spec.id if spec is not None else "")
@@ -167,7 +167,14 @@ async def _collect(
 ) -> list[_BatchItem]:
     if route is None:
         raise Refused(
-            [error("change_not_combinable", where="path", method=quoted(request.method), path=quoted(request.path))]
+            [
+                error(
+                    "change_not_combinable",
+                    where="path",
+                    method=quote_name(request.method),
+                    path=quote_name(request.path),
+                )
+            ]
         )
     passed = {"reason", "preview", "ignore_agent"}.intersection(route.query)
     query = {name: value for name, value in call.query.items() if name in passed}
@@ -197,7 +204,7 @@ def _combine_transactions(
     combined, problems = TransactionBuilder(view.copy_with_writes(()), owns_view=True), list[Problem]()
     done.clear()
     for number, part in enumerate(parts):
-        if number - len(done) >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
+        if number - len(done) >= MAX_REPORTED_PROBLEMS:  # each unknown name costs a search for a similar one
             problems.append(error("more_problems", more="perhaps more problems"))
             break
         try:

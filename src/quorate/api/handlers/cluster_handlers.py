@@ -19,10 +19,10 @@ from quorate.control.queries.stale_data import stale_data_problem
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.common_properties import find_common
-from quorate.model.common_properties.cluster import ADDRESS, CLUSTER_PROPERTIES
+from quorate.model.common_properties import find_common_property
+from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY, CLUSTER_PROPERTIES
 from quorate.model.problems import Refused, error
-from quorate.model.quorum.configuration import LIGHT_KINDS
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.runtime.threads import in_thread
 from quorate.schema import objects as views
 from quorate.schema.availability import AvailabilityList
@@ -58,12 +58,14 @@ async def who_am_i(call: ApiCall[NoInput]) -> views.WhoAmI:
 @single_change_handler
 async def change_cluster(call: ApiCall[PropertyChange]) -> ChangeResponse:
     """Set cluster properties. If the virtual IP changes, `wait_s` waits until it is online."""
-    has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)
+    has_address = any(
+        find_common_property((CLUSTER_ADDRESS_PROPERTY,), name) is not None for name in call.body.properties
+    )
     response = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
         (lambda view, done: wait.until_core_group_online(done.operation)) if has_address else until_committed,  # noqa: ARG005
     )
-    given = ((find_common(CLUSTER_PROPERTIES, name), value) for name, value in call.body.properties.items())
+    given = ((find_common_property(CLUSTER_PROPERTIES, name), value) for name, value in call.body.properties.items())
     return await with_path_warning(response, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
 
 
@@ -113,7 +115,7 @@ async def check_quorum_without_nodes(call: ApiCall[NoInput]) -> LossResponse:
 async def set_quorum(call: ApiCall[QuorumRequest]) -> ChangeResponse:
     """Change the quorum model while the cluster is running."""
     kind, path = quorum_setting.requested_storage(call.body)
-    usable = path.startswith("/") or kind in LIGHT_KINDS
+    usable = path.startswith("/") or kind in LIGHT_WITNESS_STORAGE_KINDS
     usable = usable or (kind == "witness" and not quorum_setting.witness_address_problems(path))
     problems = await call.context.check_storage(kind, path) if usable else ()
     return await call.run_change(

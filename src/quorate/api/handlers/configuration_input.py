@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 from quorate.api.inputs import parse_fields
 from quorate.model.base import Value, replace
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.text.amounts import parse_amount
 from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
@@ -121,7 +121,7 @@ class _Reader:
         return {name: value for name, value in given.items() if not isinstance(value, dict)}
 
     def _expected(self, path: str, expected: str) -> None:
-        name = quoted(path.rpartition(".")[2])
+        name = quote_name(path.rpartition(".")[2])
         self.problems.append(error("file_value_unusable", where=path, name=name, expected=expected))
 
 

@@ -10,11 +10,17 @@ from quorate.core.group_run.unmanaged import unmanaged_server_errors
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
-from quorate.model.resources.database_jobs import DATA_DIRECTORY, JOB_VERB, DatabaseJob, DatabaseJobRequest, with_group
-from quorate.model.resources.node_values import values_on
+from quorate.model.resources.database_jobs import (
+    DATABASE_JOB_OPERATION,
+    POSTGRESQL_DATA_DIRECTORY,
+    DatabaseJobRequest,
+    DatabaseJobStatus,
+    substitute_group_name,
+)
+from quorate.model.resources.node_values import effective_values
 
 
-async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> DatabaseJob:
+async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> DatabaseJobStatus:
     """Start or poll a job on one node that backs up or restores a user's database, or lists its backups.
 
     A restore only creates a new data directory. The database uses it after a separate `adopt` request.
@@ -28,16 +34,23 @@ async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> Datab
     data, timeline = data_lineage(context.view, spec)
     others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)
     directories = tuple(
-        str(values_on(one.properties, str(context.node)).get("data_folder", DATA_DIRECTORY))
+        str(effective_values(one.properties, str(context.node)).get("data_folder", POSTGRESQL_DATA_DIRECTORY))
         for one in others
         if one.type == spec.type
     )
-    request = replace(request, own_data=data, own_timeline=timeline, other_folders=directories)
-    response = await context.control(spec.id, JOB_VERB, msgspec.to_builtins(request))
+    request = replace(request, own_data=data, own_timeline=timeline, other_directories=directories)
+    response = await context.control(spec.id, DATABASE_JOB_OPERATION, msgspec.to_builtins(request))
     if response.problem:
         node = node_name(context.view, context.node)
         raise Refused(
-            [error("database_job_failed", where="node", node=node, why=with_group(response.problem, request.group))]
+            [
+                error(
+                    "database_job_failed",
+                    where="node",
+                    node=node,
+                    why=substitute_group_name(response.problem, request.group),
+                )
+            ]
         )
-    job = msgspec.convert(response.body, DatabaseJob)
-    return replace(job, warnings=tuple(with_group(one, request.group) for one in job.warnings))
+    job = msgspec.convert(response.body, DatabaseJobStatus)
+    return replace(job, warnings=tuple(substitute_group_name(one, request.group) for one in job.warnings))

@@ -29,7 +29,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.resources.probation import check_id_of
+from quorate.model.resources.probation import health_check_digest
 from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import preflight_request
 from quorate.schema.changes import ChangeResponse
@@ -171,7 +171,7 @@ async def change_resource(call: ApiCall[ResourceChange]) -> ChangeResponse:
             *(call.context.types, current.name, current.type, call.body.properties, current, call.body.secrets),
         )
         violations += await check_properties(call, current.type, call.body.properties, current)
-    check_before = check_id_of(current) if current is not None else ""
+    check_before = health_check_digest(current) if current is not None else ""
     response = await call.run_change(
         lambda view, change_context: resource_definition.change_resource(
             view, call.name, call.body, change_context, violations=violations
@@ -179,7 +179,7 @@ async def change_resource(call: ApiCall[ResourceChange]) -> ChangeResponse:
         until_committed,
     )
     now = call.context.view.resources.get(response.id)
-    if now is None or check_id_of(now.record) == check_before:
+    if now is None or health_check_digest(now.record) == check_before:
         return response
     found = await wait_for_new_health_checks(call.context, response.id, FIRST_HEALTH_CHECK_WAIT_S, until_passed=False)
     return replace(response, warnings=(*response.warnings, *found))

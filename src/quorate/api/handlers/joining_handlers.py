@@ -15,14 +15,14 @@ from quorate.control.nodes import join_witness as witnesses
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.quorum.witness_host import (
     EnrolledWitness,
-    WitnessKeys,
+    WitnessCertificates,
+    WitnessJoinRequest,
+    WitnessJoinResponse,
     WitnessKeysRequest,
-    WitnessLog,
-    WitnessRequest,
-    WitnessResponse,
+    WitnessLogPosition,
 )
 from quorate.model.records import StoreSnapshot
 from quorate.schema.changes import ChangeResponse
@@ -85,7 +85,7 @@ async def join_as_node(call: ApiCall[EnrolmentRequest]) -> EnrolmentResponse:
     )
 
 
-async def join_as_witness(call: ApiCall[WitnessRequest]) -> WitnessResponse:
+async def join_as_witness(call: ApiCall[WitnessJoinRequest]) -> WitnessJoinResponse:
     """Join a machine as a witness host. The request needs a token, but no client certificate."""
     context = call.context
     key = enrolment.token_key(call.body.secret)
@@ -100,7 +100,7 @@ async def join_as_witness(call: ApiCall[WitnessRequest]) -> WitnessResponse:
     witnessed = await execute_with_snapshot(context, (key,), command, change_context)
     request, name, address = call.body.certificate_request, call.body.name, call.body.address
     certificate, authority, key_progress = context.signer.witness_keys(request, name, address)
-    return WitnessResponse(
+    return WitnessJoinResponse(
         cluster_id=witnessed.cluster_id,
         cluster_name=witnessed.cluster_name,
         profile=witnessed.profile,
@@ -111,7 +111,7 @@ async def join_as_witness(call: ApiCall[WitnessRequest]) -> WitnessResponse:
     )
 
 
-async def renew_witness_keys(call: ApiCall[WitnessKeysRequest]) -> WitnessKeys:
+async def renew_witness_keys(call: ApiCall[WitnessKeysRequest]) -> WitnessCertificates:
     """Issue a witness host a certificate signed with the current keys. The host is identified by its public key."""
     context, request = call.context, call.body.certificate_request
     key_hash = context.signer.request_key_hash(request)
@@ -122,15 +122,17 @@ async def renew_witness_keys(call: ApiCall[WitnessKeysRequest]) -> WitnessKeys:
     witness = await execute(context, command, new_change_context(context, "a witness", ""))
     certificate, authorities, key_progress = context.signer.witness_keys(request, witness.name, witness.address)
     under_way = key_rotation_outcome(context.view) != "done"
-    return WitnessKeys(key_progress=key_progress, certificate=certificate, authorities=authorities, under_way=under_way)
+    return WitnessCertificates(
+        key_progress=key_progress, certificate=certificate, ca_certificates=authorities, under_way=under_way
+    )
 
 
-async def compare_witness_log(call: ApiCall[WitnessLog]) -> WitnessLog:
+async def compare_witness_log(call: ApiCall[WitnessLogPosition]) -> WitnessLogPosition:
     """Return the newest Raft log position that this node has recorded for a witness host's etcd member.
 
     This works without the cluster database, which may need that member's vote.
     """
-    log, context = MemberLog(call.body.member, call.body.last_entry), call.context
+    log, context = RaftLogPosition(call.body.member, call.body.last_entry), call.context
     note = call.body.in_use and witnesses.is_active_witness(context.view, call.caller.key)
     newest = await context.newest_witness_log(log, note=note)
-    return WitnessLog(member=newest.member, last_entry=newest.last_entry)
+    return WitnessLogPosition(member=newest.member, last_entry=newest.last_entry)

@@ -17,11 +17,16 @@ from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
-from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NOT_RUNNING, PreflightRequest, PreflightResult
-from quorate.model.resources.node_values import values_on
+from quorate.model.resources.node_check import (
+    LONG_PREFLIGHT_TIMEOUT_S,
+    NOT_RUNNING_CHECK_CODE,
+    PreflightRequest,
+    PreflightResult,
+)
+from quorate.model.resources.node_values import effective_values
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replicated_disks import device_of
-from quorate.model.resources.units import unit_of
+from quorate.model.resources.replicated_disks import drbd_device_path
+from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -77,7 +82,7 @@ async def check_disks(call: ApiCall[Any], new: CanRunRequest) -> list[Problem]:
     failed = [
         one for one in checks.merge_preflight_results(call.context, new, preflight, responses).checks if not one.passed
     ]
-    if device_of(preflight.properties.get("minor")) in disks_by_device(call.context.view):
+    if drbd_device_path(preflight.properties.get("minor")) in disks_by_device(call.context.view):
         failed = [one for one in failed if one.property != "minor"]  # the change names the resource and a free number
     places = ("type" if one.property == "type" else f"properties.{one.property}" for one in failed)
     return [error("disk_refused", where=where, finding=one.what) for where, one in zip(places, failed, strict=True)]
@@ -89,7 +94,7 @@ async def _query_nodes(
     context = call.context
 
     async def query(node: NodeSpec) -> PreflightResult | None:
-        own = replace(preflight, properties=values_on(preflight.properties, node.name))
+        own = replace(preflight, properties=effective_values(preflight.properties, node.name))
         if node.node == context.node:
             return await context.check_node(replace(own, node=node.name))
         response = await call.query_node(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)
@@ -114,7 +119,7 @@ async def check_systemd_unit(
     `violations` are this node's validation results. Other nodes are queried only if it has warnings, or if the possible
     owners are restricted.
     """
-    unit = unit_of(new.type)
+    unit = unit_name_of_type(new.type)
     if not unit or has_errors(violations) or not (violations or new.possible_owners):
         return violations
     try:
@@ -140,7 +145,7 @@ async def find_already_running(call: ApiCall[Any], new: CanRunRequest) -> Runnin
             response = await run_preflight(replace(call, body=replace(new, possible_owners=())))
         except Refused:  # the change itself reports the invalid request
             return RunningProbeResult()
-        found_on.update(node for one in response.checks if one.code == NOT_RUNNING for node in one.failed_on)
+        found_on.update(node for one in response.checks if one.code == NOT_RUNNING_CHECK_CODE for node in one.failed_on)
         silent = tuple(node for node in response.silent if silent is None or node in silent)
         if not silent:
             break

@@ -12,7 +12,7 @@ from quorate.control.execution.lookup import find_instance_resource, find_or_ref
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
-from quorate.model.resources.clones import instance_node, stored_id
+from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
@@ -45,7 +45,7 @@ async def collect_resource_log(call: ApiCall[NoInput]) -> ResourceLog:
     """
     context, view = call.context, call.context.view
     named = find_or_refuse(find_instance_resource, view, call.name).id
-    resource, limit = stored_id(named), parse_limit_parameter(call.query.get("limit")) or DEFAULT_LOG_LINES
+    resource, limit = strip_instance_suffix(named), parse_limit_parameter(call.query.get("limit")) or DEFAULT_LOG_LINES
     pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
     after_us = {parse_uint(node): parse_uint(at_us) or 0 for node, _, at_us in pairs}
 

@@ -13,7 +13,7 @@ from quorate.control.execution.executor import MAX_COMMIT_ATTEMPTS, ChangeOutcom
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model.problems import Refused, error
-from quorate.model.security.sessions import LINK_TTL_S
+from quorate.model.security.sessions import SIGN_IN_LINK_TTL_S
 from quorate.model.security.users import UserCertificate
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.users import (
@@ -86,7 +86,7 @@ async def create_sign_in_link(call: ApiCall[NoInput]) -> SignInLinkResponse:
         ),
         call.change_context(),
     )
-    return SignInLinkResponse(code=code, lasts_s=LINK_TTL_S, addresses=_console_addresses(call.context))
+    return SignInLinkResponse(code=code, lasts_s=SIGN_IN_LINK_TTL_S, addresses=_console_addresses(call.context))
 
 
 def _console_addresses(context: Context) -> tuple[str, ...]:

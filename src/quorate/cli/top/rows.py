@@ -6,7 +6,13 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.text.formatting import capitalized, join_names, pluralize, printable_text, readable
+from quorate.model.text.formatting import (
+    capitalize_sentence,
+    humanize_identifier,
+    join_names,
+    pluralize,
+    printable_text,
+)
 from quorate.output.actions import Kind
 from quorate.output.badges import Badge, group_badge, node_badge, resource_badge
 from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, without_failover_target
@@ -87,7 +93,11 @@ def _heading(*words: str) -> Row:
 
 
 def _node(summary: ClusterSummary, node: NodeView) -> Row:
-    sign = ("old", f"was {readable(node.state)}") if summary.is_old and node.state != "suspended" else node_badge(node)
+    sign = (
+        ("old", f"was {humanize_identifier(node.state)}")
+        if summary.is_old and node.state != "suspended"
+        else node_badge(node)
+    )
     cells = (
         Cell(printable_text(node.name)),
         badge_cell(sign),
@@ -145,7 +155,7 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
 
 
 def _sentences(state: str, more: str) -> str:
-    found = f"{state}. {capitalized(more)}." if more else f"{state}."
+    found = f"{state}. {capitalize_sentence(more)}." if more else f"{state}."
     return printable_text(found)
 
 
@@ -157,8 +167,8 @@ def _outage_reason(group: GroupView) -> str:
 def _resource(summary: ClusterSummary, resource: ResourceView) -> Row:
     sign = resource_badge(resource.state, resource.desired_state)
     if summary.is_old:
-        sign = "old", f"was {readable(resource.state)}"
-    flags = (words or readable(flag) for flag, words in resource.flags.items())
+        sign = "old", f"was {humanize_identifier(resource.state)}"
+    flags = (words or humanize_identifier(flag) for flag, words in resource.flags.items())
     reason = resource.detail or resource.last_failure or next(flags, "")
     cells = (
         Cell(printable_text(resource.name)),

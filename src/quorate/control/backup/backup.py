@@ -18,7 +18,13 @@ from quorate.control.execution.executor import read_store
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys as db
-from quorate.model.backup.archive import BACKUP_FORMAT, BackupArchive, BackupEntry, BackupManifest, ScryptParameters
+from quorate.model.backup.archive import (
+    BACKUP_FORMAT_VERSION,
+    BackupArchive,
+    BackupEntry,
+    BackupManifest,
+    ScryptParameters,
+)
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import StoreSnapshot
@@ -78,7 +84,7 @@ def build_archive(
     entries = tuple(BackupEntry(key=item.key, value=item.value) for item in snapshot.items)
     lines = entry_lines(entries)
     manifest = BackupManifest(
-        format=BACKUP_FORMAT,
+        format=BACKUP_FORMAT_VERSION,
         cluster_id=cluster.id,
         cluster_name=cluster.name,
         generation=snapshot.position.generation,
@@ -91,7 +97,7 @@ def build_archive(
         entries=len(entries),
         size_bytes=len(lines),
         sha256=entries_digest(lines),
-        pass_phrase=kdf_parameters,
+        passphrase=kdf_parameters,
         missing_secrets=missing,
     )
     return BackupArchive(manifest=manifest, archive=write_archive(manifest, lines))

@@ -51,10 +51,10 @@ from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
 from quorate.model.base import CorruptData, replace
-from quorate.model.cluster.versions import LOWEST_RELEASE
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import StoreSnapshot
-from quorate.model.resources.workload import GroupIntent, GroupSpec, wants_online
+from quorate.model.resources.workload import GroupIntent, GroupSpec, is_desired_online
 from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import read_archive
@@ -79,9 +79,9 @@ async def restore(
     if backup.manifest.functional_level > cluster.functional_level:
         level, current = backup.manifest.functional_level, cluster.functional_level
         problems.append(error("backup_newer", where="archive", level=level, present=current))
-    elif backup.manifest.functional_level < LOWEST_RELEASE:
+    elif backup.manifest.functional_level < MIN_COMPATIBLE_RELEASE:
         older = backup.manifest.functional_level
-        problems.append(error("backup_older", where="archive", level=older, lowest=LOWEST_RELEASE))
+        problems.append(error("backup_older", where="archive", level=older, lowest=MIN_COMPATIBLE_RELEASE))
     translate_node_numbers(context.view, wanted, backup, request.map_nodes, problems)
     own_keys = context.secret_keys
     problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
@@ -178,7 +178,7 @@ def _offline_warnings(groups: list[GroupSpec]) -> list[Problem]:
 
 
 def _was_stopped(view: ClusterView, group: str, previous: GroupIntent) -> bool:
-    return group in view.groups and wants_online(previous) and not wants_online(view.intent(group))
+    return group in view.groups and is_desired_online(previous) and not is_desired_online(view.intent(group))
 
 
 async def _take_offline(

@@ -19,7 +19,7 @@ from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.base import encode, replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.records import Put, guard
+from quorate.model.records import Put, unchanged_guard
 from quorate.model.resources.workload import ResourceSpec
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
 
@@ -64,19 +64,19 @@ def _checkpoints_to_restore(view: ClusterView, wanted: BackupContents) -> list[t
 async def _put(
     context: Context, wanted: BackupContents, spec: ResourceSpec, point: Checkpoint, state: CheckpointState
 ) -> None:
-    view, key = context.view, keys.checkpoint(spec.id, point.id)
+    view, key = context.view, keys.checkpoint_key(spec.id, point.id)
     known, there = view.resources.get(spec.id), view.checkpoints.get((spec.id, point.id))
     specified = keys.SPEC_RESOURCE + spec.id
-    guards = guards_for_corrupt_records(view, (guard(specified, known), guard_intent(view, spec.group)))
+    guards = guards_for_corrupt_records(view, (unchanged_guard(specified, known), guard_intent(view, spec.group)))
     slot: Literal["a", "b"] = "b" if there is not None and there.record.slot == "a" else "a"
     for number in range(state.chunks):
-        chunk = wanted.chunks[keys.checkpoint_chunk(spec.id, point.id, state.slot, number)]
-        put = Put(keys.checkpoint_chunk(spec.id, point.id, slot, number), chunk)
+        chunk = wanted.chunks[keys.checkpoint_chunk_key(spec.id, point.id, state.slot, number)]
+        put = Put(keys.checkpoint_chunk_key(spec.id, point.id, slot, number), chunk)
         if not (await context.store.commit(guards, [put], timeout_s=CHECKPOINT_WRITE_TIMEOUT_S)).succeeded:
             raise Refused([error("restore_unfinished", where=spec.name)])
     maximum = max(state.chunks, there.record.max_chunks if there is not None else 0)
     made = replace(state, slot=slot, begun_chunks=maximum, problem="", node=0)
-    state_guards = guards_for_corrupt_records(view, (guard(key, there),))
+    state_guards = guards_for_corrupt_records(view, (unchanged_guard(key, there),))
     done = await context.store.commit(
         (*guards, *state_guards), [Put(key, encode(made))], timeout_s=CHECKPOINT_WRITE_TIMEOUT_S
     )

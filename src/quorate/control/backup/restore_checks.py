@@ -30,28 +30,28 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import node_domain_names
 from quorate.model import keys
 from quorate.model.backup.archive import Backup
-from quorate.model.backup.checkpoint import CHUNK_BYTES, MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState
+from quorate.model.backup.checkpoint import CHECKPOINT_CHUNK_BYTES, MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState
 from quorate.model.base import replace
 from quorate.model.common_properties import (
-    CLUSTER,
     CLUSTER_PROPERTIES,
-    GROUP,
+    CLUSTER_SCHEMA,
     GROUP_PROPERTIES,
-    NETWORK,
+    GROUP_SCHEMA,
+    GROUP_SET_SCHEMA,
     NETWORK_PROPERTIES,
-    NODE,
-    SET,
-    record_problems,
+    NETWORK_SCHEMA,
+    NODE_SCHEMA,
+    validate_record_properties,
 )
-from quorate.model.problems import Problem, error, quoted, warning
-from quorate.model.records import KeyValue, Position
-from quorate.model.resources.dependency import Expression, providers
-from quorate.model.resources.units import unit_of
+from quorate.model.problems import Problem, error, quote_name, warning
+from quorate.model.records import KeyValue, StorePosition
+from quorate.model.resources.dependency import DependencyExpression, referenced_resources
+from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
 
 MAX_BACKUP_OBJECTS: Final = 100_000
 """The maximum total number of groups, resources, group sets, fence devices and alert receivers in a backup."""
-MAX_CHECKPOINT_CHUNKS: Final = (MAX_CHECKPOINT_KIB << 10) // CHUNK_BYTES + 1
+MAX_CHECKPOINT_CHUNKS: Final = (MAX_CHECKPOINT_KIB << 10) // CHECKPOINT_CHUNK_BYTES + 1
 """The maximum number of chunks per checkpoint. It allows for the overhead of encryption."""
 
 _TYPE: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.:@+\\-]{0,255}")
@@ -93,7 +93,7 @@ def unloaded_type_warnings(wanted: BackupContents, types: TypeCatalogue) -> list
 
     A preview does not load such types, so only the real restore validates their resources.
     """
-    used = {spec.type for spec in wanted.resources.values() if not unit_of(spec.type)}
+    used = {spec.type for spec in wanted.resources.values() if not unit_name_of_type(spec.type)}
     others = sorted((used - set(types.names())) | wanted.types.keys())
     return [warning("type_not_loaded", type=name) for name in others]
 
@@ -105,8 +105,8 @@ def _is_installed(name: str, wanted: BackupContents, types: TypeCatalogue) -> bo
 
 def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -> Iterator[Problem]:
     if wanted.cluster is not None:
-        found = name_problems(wanted.cluster.name, "name") + record_problems(
-            CLUSTER, wanted.cluster, CLUSTER_PROPERTIES
+        found = name_problems(wanted.cluster.name, "name") + validate_record_properties(
+            CLUSTER_SCHEMA, wanted.cluster, CLUSTER_PROPERTIES
         )
         if not found:
             found = [*timing_problems(wanted.cluster), *schedule_problems(wanted.cluster)]
@@ -116,21 +116,27 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
         found = [
             one for name in (node.name, *node_domain_names(node)) for one in name_problems(name, "name", host=True)
         ]
-        yield from _with_location_prefix(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
+        yield from _with_location_prefix(
+            f"node/{node.name}", found + validate_record_properties(NODE_SCHEMA, node, NODE_SCHEMA.settable)
+        )
     domains = wanted.fault_domains.domains if wanted.fault_domains is not None else {}
     for domain in domains.values():
         found = name_problems(domain.name, "name", host=True) + validate_parent_domain(domains, domain)
         yield from _with_location_prefix(f"fault_domain/{domain.name}", found)
     for network in wanted.networks:
-        found = name_problems(network.name, "name") + record_problems(NETWORK, network, NETWORK_PROPERTIES)
+        found = name_problems(network.name, "name") + validate_record_properties(
+            NETWORK_SCHEMA, network, NETWORK_PROPERTIES
+        )
         yield from _with_location_prefix(f"network/{network.name}", found)
     startable = wanted.groups.keys() | wanted.sets.keys()
     for group in wanted.groups.values():
-        found = name_problems(group.name, "name") + record_problems(GROUP, group, GROUP_PROPERTIES)
+        found = name_problems(group.name, "name") + validate_record_properties(GROUP_SCHEMA, group, GROUP_PROPERTIES)
         found += _missing("group or set", group.depends_on, startable)
         yield from _with_location_prefix(f"group/{group.name}", found)
     for one in wanted.sets.values():
-        found = name_problems(one.name, "name") + record_problems(SET, one, SET.settable)
+        found = name_problems(one.name, "name") + validate_record_properties(
+            GROUP_SET_SCHEMA, one, GROUP_SET_SCHEMA.settable
+        )
         found += _missing("group or set", one.depends_on, wanted.sets) + _missing(
             "group", (one.groups,), wanted.groups, "groups"
         )
@@ -164,15 +170,19 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
 
 def _view_of(backup: Backup) -> ClusterView:
     view, revision = ClusterView(), backup.manifest.revision
-    prefixes = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.SPEC_SET)
+    prefixes = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.SPEC_GROUP_SET)
     specified = (entry for entry in backup.entries if entry.key.startswith(prefixes))
-    view.reset(Position(1, revision), [KeyValue(entry.key, entry.value, revision, revision) for entry in specified])
+    view.reset(
+        StorePosition(1, revision), [KeyValue(entry.key, entry.value, revision, revision) for entry in specified]
+    )
     return view
 
 
-def _missing(kind: str, expression: Expression, known: Container[str], where: str = "depends_on") -> list[Problem]:
-    missing = (entry for entry in providers(expression) if entry not in known)
-    return [error("backup_incomplete", where=where, kind=kind, name=quoted(entry)) for entry in missing]
+def _missing(
+    kind: str, expression: DependencyExpression, known: Container[str], where: str = "depends_on"
+) -> list[Problem]:
+    missing = (entry for entry in referenced_resources(expression) if entry not in known)
+    return [error("backup_incomplete", where=where, kind=kind, name=quote_name(entry)) for entry in missing]
 
 
 def _resource(
@@ -183,7 +193,9 @@ def _resource(
     if manifest is not None:
         wanted.resources[spec.id] = with_type_requirements(spec, manifest)
     elif not _TYPE.fullmatch(spec.type):
-        found.append(error("resource_type_form", where="type", type=quoted(spec.type), known=", ".join(types.names())))
+        found.append(
+            error("resource_type_form", where="type", type=quote_name(spec.type), known=", ".join(types.names()))
+        )
     found += _missing("group", ((spec.group,),), wanted.groups, "group")
     found += _missing("resource", (*spec.depends_on, spec.starts_after), members)
     paths: list[str] = []
@@ -198,7 +210,7 @@ def _checkpoint_file_problems(wanted: BackupContents, spec: ResourceSpec, point:
     state = wanted.saved.get((spec.id, point.id), CheckpointState())
     numbers = range(min(state.chunks, MAX_CHECKPOINT_CHUNKS))
     chunks = [
-        wanted.chunks.get(keys.checkpoint_chunk(spec.id, point.id, state.slot, number), b"") for number in numbers
+        wanted.chunks.get(keys.checkpoint_chunk_key(spec.id, point.id, state.slot, number), b"") for number in numbers
     ]
     if 0 <= state.chunks <= MAX_CHECKPOINT_CHUNKS and all(chunks) and sum(map(len, chunks)) == state.size_bytes:
         return []

@@ -37,8 +37,8 @@ from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import CLUSTER_PROPERTIES
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem, warning
-from quorate.model.records import Absent, Guard, Put, StoreSnapshot, Unchanged, Write, guard
-from quorate.model.resources.clones import stored_id
+from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put, StoreSnapshot, Write, unchanged_guard
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.security.secret import Secret
@@ -81,7 +81,7 @@ def find_differences(
 
     Removed groups come first, because their names become free for other groups.
     """
-    kept_names = {keys.name("group", spec.name) for spec in wanted.groups.values()}
+    kept_names = {keys.name_index_key("group", spec.name) for spec in wanted.groups.values()}
     removed_groups = sorted(group for group in view.stored_groups if group not in wanted.groups)
     found = [_removed(view, group, kept_names, wanted) for group in removed_groups] + _changed_types(view, wanted)
     found += _nodes(view, wanted)  # before the groups that need their labels
@@ -93,8 +93,10 @@ def find_differences(
         if unit.writes:
             found.append(unit)
     found += _sets(view, wanted)
-    found += _named_objects("fence_device", keys.SPEC_FENCE, view.fence_devices, wanted.fences, view.corrupt)
-    found += _named_objects("alert_receiver", keys.SPEC_ALERT, view.alert_receivers, wanted.receivers, view.corrupt)
+    found += _named_objects("fence_device", keys.SPEC_FENCE_DEVICE, view.fence_devices, wanted.fences, view.corrupt)
+    found += _named_objects(
+        "alert_receiver", keys.SPEC_ALERT_RECEIVER, view.alert_receivers, wanted.receivers, view.corrupt
+    )
     found += _named_objects("check", keys.SPEC_CHECK, view.checks, wanted.checks, view.corrupt)
     found += _removed_types(view, wanted)
     own = _cluster(view, wanted, same_cluster=same_cluster)
@@ -157,7 +159,7 @@ def build_restore_batch(
     writes = [write for unit in taken for write in unit.writes]
     for key, owner in ((key, owner) for unit in taken for key, owner in unit.names.items()):
         known = snapshot.get(key)
-        guards.append(Unchanged(key, known.mod_revision) if known is not None else Absent(key))
+        guards.append(KeyUnchanged(key, known.mod_revision) if known is not None else KeyAbsent(key))
         if known is None or known.value != owner.encode():
             writes.append(Put(key, owner.encode()))
     named = {write.key for write in writes if isinstance(write, Put)}
@@ -211,9 +213,9 @@ def _group(
     for resource in (members[key] for key in sorted(members)):
         _resource(view, resource, full_name(spec.name, resource.name), unit)
         if resource.id in wanted.values and resource.id not in view.resources:  # otherwise it has newer values
-            unit.writes.append(put(keys.STORED_VALUES + resource.id, wanted.values[resource.id]))
+            unit.writes.append(put(keys.RESOURCE_DATA + resource.id, wanted.values[resource.id]))
     for resource in (there[key] for key in sorted(there) if key not in wanted.resources):
-        unit.guards.append(guard(keys.SPEC_RESOURCE + resource.id, view.resources[resource.id]))
+        unit.guards.append(unchanged_guard(keys.SPEC_RESOURCE + resource.id, view.resources[resource.id]))
         _delete_resource(view, resource, unit)
     intent, before = view.intent(group), wanted.intents.get(group, GroupIntent())
     states = (before.persistent_state, before.own_states) if restore_group_states else (False, {})
@@ -224,9 +226,9 @@ def _group(
         unit.items.append(RestoreItem(action="changed", kind="group", name=spec.name, detail=f"should be {state}"))
     else:
         if known is not None and known.record.name != spec.name:
-            _free_name(unit, keys.name("group", known.record.name), kept_names)
+            _free_name(unit, keys.name_index_key("group", known.record.name), kept_names)
         unit.writes.append(put(keys.SPEC_GROUP + group, spec))
-        unit.names[keys.name("group", spec.name)] = group
+        unit.names[keys.name_index_key("group", spec.name)] = group
     renewed = GroupIntent(persistent_state=states[0], own_states=states[1], clear_failures=intent.clear_failures + 1)
     unit.guards += [guard_group(view, group), guard_intent(view, group)]
     unit.writes.append(put(keys.INTENT_GROUP + group, renewed))
@@ -247,7 +249,7 @@ def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreCha
         kept = {point.id for point in spec.checkpoints}
         unit.writes += checkpoint_deletions(view, spec.id, [p for p in known.record.checkpoints if p.id not in kept])
     unit.items.append(action)
-    unit.guards.append(guard(keys.SPEC_RESOURCE + spec.id, known))
+    unit.guards.append(unchanged_guard(keys.SPEC_RESOURCE + spec.id, known))
     unit.writes.append(put(keys.SPEC_RESOURCE + spec.id, spec))
 
 
@@ -265,33 +267,33 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
     unit.guards += [guard_group(view, group), guard_intent(view, group)]
     unit.writes += [delete(keys.SPEC_GROUP + group), delete(keys.INTENT_GROUP + group)]
     unit.writes.append(delete(keys.GROUP_DATA + group))
-    _free_name(unit, keys.name("group", spec.name), kept_names)
+    _free_name(unit, keys.name_index_key("group", spec.name), kept_names)
     for resource in view.resources_of.get(group, {}).values():
         if resource.id in wanted.resources:
             continue
         _delete_resource(view, resource, unit)
     assignment = view.assignments.get(group)
     if assignment is not None:
-        unit.guards.append(guard(keys.ASSIGNMENT + group, assignment))
+        unit.guards.append(unchanged_guard(keys.ASSIGNMENT + group, assignment))
         unit.writes.append(delete(keys.ASSIGNMENT + group))
     for (node, of), status in view.facts.items():
-        if stored_id(of) == group:
+        if strip_instance_suffix(of) == group:
             # No resource of the group may have started meanwhile.
-            unit.guards.append(guard(keys.status_group(node, of), status))
-            unit.writes.append(delete(keys.status_group(node, of)))
+            unit.guards.append(unchanged_guard(keys.group_status_key(node, of), status))
+            unit.writes.append(delete(keys.group_status_key(node, of)))
     return unit
 
 
 def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
     """Return a change set for each group set that differs. Groups can stay online: sets affect only start order."""
     found = []
-    kept_names = {keys.name("set", spec.name) for spec in wanted.sets.values()}
+    kept_names = {keys.name_index_key("set", spec.name) for spec in wanted.sets.values()}
     for own in sorted({*wanted.sets, *view.sets}):
         known, spec = view.sets.get(own), wanted.sets.get(own)
-        unit, key = RestoreChangeSet(), keys.SPEC_SET + own
+        unit, key = RestoreChangeSet(), keys.SPEC_GROUP_SET + own
         if known is not None and known.record == spec and key not in view.corrupt:
             continue
-        unit.guards.append(guard(key, known))
+        unit.guards.append(unchanged_guard(key, known))
         if spec is None:
             assert known is not None
             unit.items.append(RestoreItem(action="removed", kind="set", name=known.record.name))
@@ -301,9 +303,9 @@ def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
             detail = _describe_changed_fields(known.record, spec) if known is not None else ""
             unit.items.append(RestoreItem(action=action, kind="set", name=spec.name, detail=detail))
             unit.writes.append(put(key, spec))
-            unit.names[keys.name("set", spec.name)] = own
+            unit.names[keys.name_index_key("set", spec.name)] = own
         if known is not None and (spec is None or known.record.name != spec.name):
-            _free_name(unit, keys.name("set", known.record.name), kept_names)
+            _free_name(unit, keys.name_index_key("set", known.record.name), kept_names)
         found.append(unit)
     return found
 
@@ -311,12 +313,12 @@ def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
 def _changed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
     found = []
     for name, record in sorted(wanted.types.items()):
-        known, key = view.registered_types.get(name), keys.SPEC_TYPE + name
+        known, key = view.registered_types.get(name), keys.SPEC_RESOURCE_TYPE + name
         if known is None or known.record != record or key in view.corrupt:
             previous = f"{known.record.version} -> " if known is not None else ""
             detail = f"code that runs as root, version {previous}{record.version}"
             item = RestoreItem(action="changed" if known else "added", kind="resource_type", name=name, detail=detail)
-            found.append(RestoreChangeSet([item], [guard(key, known)], [put(key, record)]))
+            found.append(RestoreChangeSet([item], [unchanged_guard(key, known)], [put(key, record)]))
     return found
 
 
@@ -326,8 +328,8 @@ def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreCha
     return [
         RestoreChangeSet(
             [RestoreItem(action="removed", kind="resource_type", name=name)],
-            [guard(keys.SPEC_TYPE + name, view.registered_types[name])],
-            [delete(keys.SPEC_TYPE + name)],
+            [unchanged_guard(keys.SPEC_RESOURCE_TYPE + name, view.registered_types[name])],
+            [delete(keys.SPEC_RESOURCE_TYPE + name)],
         )
         for name in sorted(view.registered_types.keys() - kept)
     ]
@@ -357,7 +359,7 @@ def _named_objects(
         action: Literal["added", "changed", "removed"] = "added" if known is None else "changed" if one else "removed"
         detail = _describe_changed_fields(before, one) if before is not None and one is not None else ""
         unit = RestoreChangeSet([RestoreItem(action=action, kind=kind, name=name, detail=detail)])
-        unit.guards.append(guard(key, known))
+        unit.guards.append(unchanged_guard(key, known))
         unit.writes.append(put(key, one) if one is not None else delete(key))
         found.append(unit)
     return found
@@ -373,7 +375,7 @@ def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
                 action="changed", kind="node", name=current.name, detail=_describe_changed_fields(current, restored)
             )
         )
-        unit.guards.append(guard(key, view.nodes[current.node]))
+        unit.guards.append(unchanged_guard(key, view.nodes[current.node]))
         unit.writes.append(put(key, restored))
     tree = wanted.fault_domains or configured_domains(view)
     before, after = configured_domains(view).domains, tree.domains
@@ -385,7 +387,7 @@ def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
         elif detail := _describe_changed_fields(before[name], one):
             unit.items.append(RestoreItem(action="changed", kind="fault_domain", name=one.name, detail=detail))
     if before != after:
-        unit.guards.append(guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains))
+        unit.guards.append(unchanged_guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains))
         unit.writes.append(put(keys.SPEC_FAULT_DOMAINS, tree))
     return [unit] if unit.writes else []
 
@@ -397,7 +399,7 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
         if spec != known.record or keys.SPEC_CLUSTER in view.corrupt:
             fields = _describe_changed_fields(known.record, spec)
             unit.items.append(RestoreItem(action="changed", kind="cluster", name=spec.name, detail=fields))
-            unit.guards.append(guard(keys.SPEC_CLUSTER, known))
+            unit.guards.append(unchanged_guard(keys.SPEC_CLUSTER, known))
             unit.writes.append(put(keys.SPEC_CLUSTER, spec))
     for current, there in _networks(view, wanted):
         if current is None:
@@ -409,7 +411,7 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
         if renewed != current:
             fields = _describe_changed_fields(current, renewed)
             unit.items.append(RestoreItem(action="changed", kind="network", name=current.name, detail=fields))
-            unit.guards.append(guard(keys.SPEC_NETWORK + current.id, view.networks[current.id]))
+            unit.guards.append(unchanged_guard(keys.SPEC_NETWORK + current.id, view.networks[current.id]))
             unit.writes.append(put(keys.SPEC_NETWORK + current.id, renewed))
     return unit
 

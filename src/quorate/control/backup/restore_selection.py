@@ -26,21 +26,21 @@ from quorate.control.groups.durability import NODE_LIST_PROPERTIES
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.archive import Backup, BackupEntry
-from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
+from quorate.model.backup.checkpoint import CHECKPOINT_CHUNK_BYTES, CheckpointState
 from quorate.model.base import CorruptData, MutableState, decode, encode, replace
 from quorate.model.cluster.checks import CheckSpec
 from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.common_properties import NODE
+from quorate.model.common_properties import NODE_SCHEMA
 from quorate.model.monitoring.alerts import AlertReceiver
-from quorate.model.problems import Problem, error, similar_name, warning
+from quorate.model.problems import Problem, error, suggest_name, warning
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.resources.database_jobs import BACKUP_RECORD
+from quorate.model.resources.database_jobs import BACKUP_WRITER_KEY
 from quorate.model.resources.group_data import GroupData
 from quorate.model.resources.names import full_name
-from quorate.model.resources.node_values import node_of, translate_nodes
+from quorate.model.resources.node_values import map_override_nodes, override_node
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 
@@ -51,20 +51,20 @@ RESTORABLE_PREFIXES: Final = (
     keys.SPEC_QUORUM,
     keys.SPEC_GROUP,
     keys.SPEC_RESOURCE,
-    keys.SPEC_SET,
+    keys.SPEC_GROUP_SET,
     keys.SPEC_NETWORK,
     keys.INTENT_GROUP,
-    keys.SPEC_FENCE,
-    keys.SPEC_ALERT,
+    keys.SPEC_FENCE_DEVICE,
+    keys.SPEC_ALERT_RECEIVER,
     keys.SPEC_CHECK,
-    keys.SPEC_TYPE,
+    keys.SPEC_RESOURCE_TYPE,
     keys.CHECKPOINT,
     keys.CHECKPOINT_DATA,
     keys.GROUP_DATA,
-    keys.STORED_VALUES,
+    keys.RESOURCE_DATA,
 )
 """The key prefixes that a restore reads."""
-RESTORED_NODE_PROPERTIES: Final = tuple(one.name for one in NODE.settable if one.name != "weight")
+RESTORED_NODE_PROPERTIES: Final = tuple(one.name for one in NODE_SCHEMA.settable if one.name != "weight")
 """The node properties that a restore sets. The weight is excluded, because it determines votes."""
 
 _ID: Final = re.compile(r"[A-Za-z0-9-]{1,64}")
@@ -161,7 +161,7 @@ def translate_node_numbers(
         _warn_missing_nodes("group", group.name, "preferred_owners", group.preferred_owners, numbers, names, problems)
     for resource in list(wanted.resources.values()):
         owners = _owners(resource.possible_owners, numbers)
-        values = translate_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
+        values = map_override_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
         name, lists = wanted.full_name(resource), dict[str, Any]()
         for (
             field
@@ -172,7 +172,7 @@ def translate_node_numbers(
             named = tuple(node for node in names if names[node].casefold() in given)
             _warn_missing_nodes("resource", name, field, named, numbers, names, problems)
         wanted.resources[resource.id] = replace(resource, possible_owners=owners, properties=values, **lists)
-        with_values = tuple(sorted({int(node) for node in map(node_of, resource.properties) if node.isdecimal()}))
+        with_values = tuple(sorted({int(node) for node in map(override_node, resource.properties) if node.isdecimal()}))
         _warn_missing_nodes("resource", name, "properties", with_values, numbers, names, problems)
         _warn_missing_nodes("resource", name, "possible_owners", resource.possible_owners, numbers, names, problems)
         if resource.possible_owners and not owners:
@@ -214,7 +214,7 @@ def _renumber_fence_plugs(
 
 def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     key, value = entry.key, entry.value
-    if len(value) > CHUNK_BYTES:
+    if len(value) > CHECKPOINT_CHUNK_BYTES:
         raise CorruptData(key, f"it has {len(value)} bytes, more than the cluster database accepts")
     if key.startswith(keys.SPEC):
         _read_spec(wanted, key, value)
@@ -223,10 +223,12 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
         wanted.intents[key.removeprefix(keys.INTENT_GROUP)] = replace(intent, fail={}, accepted_loss=None)
     elif key.startswith(keys.GROUP_DATA):
         wanted.data[key.removeprefix(keys.GROUP_DATA)] = decode(value, GroupData, key)
-    elif key.startswith(keys.STORED_VALUES):
+    elif key.startswith(keys.RESOURCE_DATA):
         stored = decode(value, GroupData, key)
-        kept = {name: one for name, one in stored.keys.items() if name != BACKUP_RECORD}  # the original may still run
-        wanted.values[key.removeprefix(keys.STORED_VALUES)] = replace(stored, keys=kept)
+        kept = {
+            name: one for name, one in stored.keys.items() if name != BACKUP_WRITER_KEY
+        }  # the original may still run
+        wanted.values[key.removeprefix(keys.RESOURCE_DATA)] = replace(stored, keys=kept)
     elif key.startswith(keys.CHECKPOINT_DATA):
         wanted.chunks[key] = value
     elif key.startswith(keys.CHECKPOINT):
@@ -251,27 +253,27 @@ def _read_spec(wanted: BackupContents, key: str, value: bytes) -> None:
     elif key.startswith(keys.SPEC_RESOURCE):
         resource = decode(value, ResourceSpec, key)
         wanted.resources[_checked_id(key, keys.SPEC_RESOURCE, resource.id)] = resource
-    elif key.startswith(keys.SPEC_SET):
+    elif key.startswith(keys.SPEC_GROUP_SET):
         group_set = decode(value, GroupSetSpec, key)
-        wanted.sets[_checked_id(key, keys.SPEC_SET, group_set.id)] = group_set
+        wanted.sets[_checked_id(key, keys.SPEC_GROUP_SET, group_set.id)] = group_set
     elif key.startswith(keys.SPEC_NETWORK):
         wanted.networks.append(decode(value, NetworkSpec, key))
-    elif key.startswith(keys.SPEC_FENCE):
+    elif key.startswith(keys.SPEC_FENCE_DEVICE):
         device = decode(value, FenceDevice, key)
-        _require(key == keys.SPEC_FENCE + device.name.casefold(), key, "a fence device")
+        _require(key == keys.SPEC_FENCE_DEVICE + device.name.casefold(), key, "a fence device")
         _require(all(map(_NUMBER.fullmatch, device.plugs)), key, "a fence device")
         wanted.fences[key] = device
-    elif key.startswith(keys.SPEC_ALERT):
+    elif key.startswith(keys.SPEC_ALERT_RECEIVER):
         receiver = decode(value, AlertReceiver, key)
-        _require(key == keys.SPEC_ALERT + receiver.name.casefold(), key, "an alert receiver")
+        _require(key == keys.SPEC_ALERT_RECEIVER + receiver.name.casefold(), key, "an alert receiver")
         wanted.receivers[key] = receiver
     elif key.startswith(keys.SPEC_CHECK):
         check = decode(value, CheckSpec, key)
         _require(key == keys.SPEC_CHECK + check.name.casefold(), key, "a check")
         wanted.checks[key] = check
-    elif key.startswith(keys.SPEC_TYPE):
+    elif key.startswith(keys.SPEC_RESOURCE_TYPE):
         registered = decode(value, RegisteredType, key)
-        _require(key == keys.SPEC_TYPE + registered.name, key, "a resource type")
+        _require(key == keys.SPEC_RESOURCE_TYPE + registered.name, key, "a resource type")
         wanted.types[registered.name] = registered
 
 
@@ -304,7 +306,7 @@ def _node_number_mapping(
     for old in map_nodes:
         if old.casefold() not in known:
             there = sorted(spec.name for spec in nodes)
-            near = similar_name(old, there)
+            near = suggest_name(old, there)
             where = f"map_nodes.{old}"
             problems.append(error("backup_node_unknown", where=where, similar=near, node=old, known=", ".join(there)))
     found: dict[int, int] = {}

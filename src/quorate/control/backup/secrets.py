@@ -49,9 +49,9 @@ def _saved_value(item: KeyValue, cluster_keys: SecretKeys, backup_keys: SecretKe
     if b'"secrets"' not in item.value:
         return item.value
     try:
-        if item.key.startswith(store_keys.SPEC_FENCE):
+        if item.key.startswith(store_keys.SPEC_FENCE_DEVICE):
             return encode(_saved(decode(item.value, FenceDevice, item.key), cluster_keys, backup_keys, missing))
-        if item.key.startswith(store_keys.SPEC_ALERT):
+        if item.key.startswith(store_keys.SPEC_ALERT_RECEIVER):
             return encode(_saved(decode(item.value, AlertReceiver, item.key), cluster_keys, backup_keys, missing))
         if item.key.startswith(store_keys.SPEC_RESOURCE):
             return encode(_saved(decode(item.value, ResourceSpec, item.key), cluster_keys, backup_keys, missing))
@@ -92,13 +92,13 @@ def restore_secrets(
     problems: list[Problem] = []
     after = wanted.as_view()
     for key, device in wanted.fences.items():
-        fence = view.fence_devices.get(key.removeprefix(store_keys.SPEC_FENCE))
+        fence = view.fence_devices.get(key.removeprefix(store_keys.SPEC_FENCE_DEVICE))
         current = fence.record.secrets if fence is not None and _is_same_device(fence.record, device) else {}
         wanted.fences[key] = _restore_secret_values(
             after, device, current, cluster_keys, backup_keys, problems, preview=preview
         )
     for key, receiver in wanted.receivers.items():
-        known = view.alert_receivers.get(key.removeprefix(store_keys.SPEC_ALERT))
+        known = view.alert_receivers.get(key.removeprefix(store_keys.SPEC_ALERT_RECEIVER))
         current = known.record.secrets if known is not None and _is_same_receiver(known.record, receiver) else {}
         wanted.receivers[key] = _restore_secret_values(
             after, receiver, current, cluster_keys, backup_keys, problems, preview=preview
@@ -117,7 +117,7 @@ def _is_same_device(current: FenceDevice, wanted: FenceDevice) -> bool:
 
 
 def _is_same_receiver(current: AlertReceiver, wanted: AlertReceiver) -> bool:
-    return (current.way, current.target, current.server) == (wanted.way, wanted.target, wanted.server)
+    return (current.mode, current.target, current.server) == (wanted.mode, wanted.target, wanted.server)
 
 
 def _restore_secret_values(

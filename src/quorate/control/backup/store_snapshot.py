@@ -12,8 +12,8 @@ from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.base import CorruptData, Value, decode
 from quorate.model.cluster.membership import MemberState
-from quorate.model.history.changes import Plain
-from quorate.model.records import KeyValue, Position
+from quorate.model.history.changes import JsonObject
+from quorate.model.records import KeyValue, StorePosition
 from quorate.schema.objects import DesiredState
 
 
@@ -53,7 +53,7 @@ class SnapshotView(Value, frozen=True, kw_only=True):
     epoch: int
     nodes: tuple[SnapshotNode, ...]
     groups: tuple[SnapshotGroup, ...]
-    specifications: dict[str, Plain]
+    specifications: dict[str, JsonObject]
     """Every spec, by store key. Specs contain the names of secrets, but not their values."""
     unreadable: tuple[str, ...] = ()
     """The store keys of records that cannot be decoded."""
@@ -64,10 +64,10 @@ def summarize_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
     manifest = snapshot.manifest
     view = ClusterView()
     items = [KeyValue(entry.key, entry.value, manifest.revision, manifest.revision) for entry in snapshot.entries]
-    view.reset(Position(manifest.generation, manifest.revision), items)
+    view.reset(StorePosition(manifest.generation, manifest.revision), items)
     members = view.authority.members
     coordinator = view.authority.coordinator
-    specifications, unreadable = dict[str, Plain](), dict(view.corrupt) | dict(view.authority.corrupt)
+    specifications, unreadable = dict[str, JsonObject](), dict(view.corrupt) | dict(view.authority.corrupt)
     for entry in snapshot.entries:
         found = spec_class_of(entry.key)
         if found is not None:

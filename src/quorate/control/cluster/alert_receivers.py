@@ -31,10 +31,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.messages.catalogue import is_known
-from quorate.model.monitoring.alerts import INCIDENT, Alert, AlertMode, AlertReceiver, Delivery
-from quorate.model.problems import Problem, Refused, error, quoted
-from quorate.model.records import guard
+from quorate.model.messages.catalogue import is_known_code
+from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, Alert, AlertDeliveryState, AlertMode, AlertReceiver
+from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.records import unchanged_guard
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.secret_keys import CannotDecrypt
 from quorate.runtime.threads import in_thread
@@ -86,41 +86,43 @@ def create_receiver(
         raise Refused(problems)
     key = _key(request.name)
     made = with_secrets(receiver, request.secrets, change_context)
-    change = Transaction((guard(key, None),), (put(key, made),), ChangeResult(id=request.name, name=request.name))
+    change = Transaction(
+        (unchanged_guard(key, None),), (put(key, made),), ChangeResult(id=request.name, name=request.name)
+    )
     return with_audit(change, change_context, "create", "alert_receiver")
 
 
 def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list[Problem]:
     """Validate the settings of a receiver, and return the problems. `secrets` are the names of its secrets."""
     found = [
-        error("alert_kind_unknown", where="kinds", kind=quoted(kind))
+        error("alert_kind_unknown", where="kinds", kind=quote_name(kind))
         for kind in receiver.kinds
-        if kind != INCIDENT and not is_known(kind)
+        if kind != INCIDENT_ALERT_KIND and not is_known_code(kind)
     ]
     found += [
-        unknown_value_error("secret", name, SECRET_NAMES_BY_MODE[receiver.way], f"secrets.{name}")
+        unknown_value_error("secret", name, SECRET_NAMES_BY_MODE[receiver.mode], f"secrets.{name}")
         for name in secrets
-        if name not in SECRET_NAMES_BY_MODE[receiver.way]
+        if name not in SECRET_NAMES_BY_MODE[receiver.mode]
     ]
     target = receiver.target
-    match receiver.way:
+    match receiver.mode:
         case "mail":
             addresses = [one.strip() for one in target.split(",")]
             if not all(MAIL_ADDRESS_PATTERN.fullmatch(one) for one in addresses):
-                found.append(error("mail_address_form", where="target", address=quoted(target)))
+                found.append(error("mail_address_form", where="target", address=quote_name(target)))
             if receiver.sender and not MAIL_ADDRESS_PATTERN.fullmatch(receiver.sender):
-                found.append(error("mail_address_form", where="sender", address=quoted(receiver.sender)))
+                found.append(error("mail_address_form", where="sender", address=quote_name(receiver.sender)))
             if receiver.server and not (_SERVER.fullmatch(receiver.server) and _has_valid_host(f"//{receiver.server}")):
-                found.append(error("mail_server_form", where="server", server=quoted(receiver.server)))
+                found.append(error("mail_server_form", where="server", server=quote_name(receiver.server)))
         case "webhook":
             if "url" in secrets:
                 if target:
                     found.append(error("webhook_given_twice", where="target"))
             elif not target.casefold().startswith(("http://", "https://")) or not _has_valid_host(target):
-                found.append(error("webhook_form", where="target", url=quoted(target)))
+                found.append(error("webhook_form", where="target", url=quote_name(target)))
         case "command":
             if not PurePosixPath(target).is_absolute() or not target.isprintable():
-                found.append(error("alert_command_form", where="target", path=quoted(target)))
+                found.append(error("alert_command_form", where="target", path=quote_name(target)))
             if not receiver.user:
                 found.append(error("alert_command_user", where="user"))
     return found + _keepalive_problems(receiver)
@@ -130,7 +132,7 @@ def _keepalive_problems(receiver: AlertReceiver) -> list[Problem]:
     if not receiver.alive_every_s:
         return []
     found, (minimum, maximum) = list[Problem](), KEEPALIVE_INTERVAL_RANGE_S
-    if receiver.way != "webhook":
+    if receiver.mode != "webhook":
         found.append(error("alive_needs_webhook", where="alive_every_s"))
     if receiver.kinds or receiver.severity != "warning":
         found.append(error("alive_with_filters", where="kinds" if receiver.kinds else "severity"))
@@ -161,7 +163,7 @@ def change_receiver(
     unused = [
         one
         for one in receiver.secrets
-        if one not in SECRET_NAMES_BY_MODE[changed.way] or (one == "url" and changed.target != "")
+        if one not in SECRET_NAMES_BY_MODE[changed.mode] or (one == "url" and changed.target != "")
     ]
     new_secrets = {**dict.fromkeys(unused), **request.secrets}
     secrets = {**dict.fromkeys(receiver.secrets, ""), **new_secrets}
@@ -174,7 +176,7 @@ def change_receiver(
     if changed == receiver:
         return no_change(result)
     key = _key(receiver.name)
-    change = Transaction((guard(key, view.alert_receivers[name.casefold()]),), (put(key, changed),), result)
+    change = Transaction((unchanged_guard(key, view.alert_receivers[name.casefold()]),), (put(key, changed),), result)
     return with_audit(change, change_context, "set", "alert_receiver")
 
 
@@ -182,7 +184,9 @@ def delete_receiver(view: ClusterView, name: str, change_context: ChangeContext)
     """Delete a receiver. It gets no further messages, not even when active alerts are resolved."""
     receiver = find_receiver(view, name)
     key, known = _key(receiver.name), view.alert_receivers[receiver.name.casefold()]
-    change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=receiver.name, name=receiver.name))
+    change = Transaction(
+        (unchanged_guard(key, known),), (delete(key),), ChangeResult(id=receiver.name, name=receiver.name)
+    )
     return with_audit(change, change_context, "delete", "alert_receiver")
 
 
@@ -196,7 +200,7 @@ def find_receiver(view: ClusterView, name: str) -> AlertReceiver:
 
 
 def _key(name: str) -> str:
-    return f"{keys.SPEC_ALERT}{name.casefold()}"
+    return f"{keys.SPEC_ALERT_RECEIVER}{name.casefold()}"
 
 
 def list_receivers(context: Context) -> AlertReceiverList:
@@ -213,7 +217,7 @@ def show_receiver(context: Context, name: str) -> AlertReceiverView:
 def _receiver(receiver: AlertReceiver) -> AlertReceiverView:
     return AlertReceiverView(
         name=receiver.name,
-        way=receiver.way,
+        way=receiver.mode,
         target=receiver.target,
         severity=receiver.severity,
         kinds=receiver.kinds,
@@ -251,7 +255,7 @@ def _alert(view: ClusterView, alert: Alert, wall_s: float) -> AlertView:
     )
 
 
-def _delivery(view: ClusterView, name: str, delivery: Delivery) -> AlertDelivery:
+def _delivery(view: ClusterView, name: str, delivery: AlertDeliveryState) -> AlertDelivery:
     known = view.alert_receivers.get(name)
     return AlertDelivery(
         receiver=known.record.name if known is not None else name,

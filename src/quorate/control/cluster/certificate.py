@@ -27,8 +27,8 @@ from quorate.core.view.core_group import cluster_addresses, cluster_dns_names
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.records import guard
-from quorate.model.security.cluster_certificate import BINDING, ClusterCertificate
+from quorate.model.records import unchanged_guard
+from quorate.model.security.cluster_certificate import CERTIFICATE_ASSOCIATED_DATA, ClusterCertificate
 from quorate.model.security.shared_keys import split_pem_bundle
 from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
@@ -54,7 +54,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     if known is None:
         return True
     current = known.record
-    if current.from_site:
+    if current.is_custom:
         return False
     is_known_outside = current.keys_number < latest_key_generation(view)
     return (
@@ -69,12 +69,12 @@ def build_certificate_record(
     content = _leaf_certificate(certificate)
     return ClusterCertificate(
         certificate=certificate,
-        key=secret_keys.seal(key, BINDING, set_by),
+        key=secret_keys.seal(key, CERTIFICATE_ASSOCIATED_DATA, set_by),
         public_key=content.key_hash,
         names=subject_alt_names(view),
         expires_s=content.expires_at.timestamp(),
         keys_number=latest_key_generation(view),
-        from_site=from_site,
+        is_custom=from_site,
     )
 
 
@@ -101,7 +101,7 @@ def use_custom_certificate(
     if valid_from_s > change_context.at_s:
         raise Refused([error("site_certificate_too_new", where="certificate", at=format_utc(valid_from_s))])
     change = Transaction(
-        (guard(keys.CLUSTER_CERTIFICATE, known),),
+        (unchanged_guard(keys.CLUSTER_CERTIFICATE, known),),
         (put(keys.CLUSTER_CERTIFICATE, made),),
         ChangeResult(
             id=cluster.id, name=cluster.name, warnings=tuple(_custom_problems(view, made, change_context.at_s))
@@ -114,9 +114,9 @@ def reset_certificate(view: ClusterView, change_context: ChangeContext) -> Trans
     """Delete the user-supplied TLS certificate, so that the cluster issues one again."""
     cluster, known = cluster_record(view).record, view.cluster_certificate
     done = ChangeResult(id=cluster.id, name=cluster.name)
-    if known is None or not known.record.from_site:
+    if known is None or not known.record.is_custom:
         return no_change(replace(done, changed=False))
-    change = Transaction((guard(keys.CLUSTER_CERTIFICATE, known),), (delete(keys.CLUSTER_CERTIFICATE),), done)
+    change = Transaction((unchanged_guard(keys.CLUSTER_CERTIFICATE, known),), (delete(keys.CLUSTER_CERTIFICATE),), done)
     return with_audit(change, change_context, "reset certificate", "cluster")
 
 
@@ -131,14 +131,14 @@ def show_certificate(context: ReadContext) -> ClusterCertificateView:
         names=wanted,
         certificate=known.record.certificate,
         expires_at=format_rfc3339(known.record.expires_s),
-        from_site=known.record.from_site,
+        from_site=known.record.is_custom,
     )
 
 
 def custom_certificate_warnings(view: ClusterView, now_s: float) -> list[Problem]:
     """Return warnings about a user-supplied certificate: near expiry, missing names or an exposed key."""
     known = view.cluster_certificate
-    return _custom_problems(view, known.record, now_s) if known is not None and known.record.from_site else []
+    return _custom_problems(view, known.record, now_s) if known is not None and known.record.is_custom else []
 
 
 def _custom_problems(view: ClusterView, current: ClusterCertificate, now_s: float) -> list[Problem]:

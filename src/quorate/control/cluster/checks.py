@@ -21,9 +21,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.checks import RANGES, CheckSpec, parse_target
-from quorate.model.problems import Problem, Refused, error, quoted, warning
-from quorate.model.records import guard
+from quorate.model.cluster.checks import CHECK_SETTING_RANGES, CheckSpec, parse_target
+from quorate.model.problems import Problem, Refused, error, quote_name, warning
+from quorate.model.records import unchanged_guard
 from quorate.model.resources.health_check import CommandCheck
 from quorate.schema.checks import CheckChange, CheckList, CheckOnNode, CheckSettings, CheckView, NewCheck
 
@@ -48,7 +48,7 @@ def create_check(view: ClusterView, request: NewCheck, change_context: ChangeCon
     if problems:
         raise Refused(problems)
     key = keys.SPEC_CHECK + spec.name.casefold()
-    change = Transaction((guard(key, None),), (put(key, spec),), ChangeResult(id=spec.name, name=spec.name))
+    change = Transaction((unchanged_guard(key, None),), (put(key, spec),), ChangeResult(id=spec.name, name=spec.name))
     return with_audit(change, change_context, "create", "check")
 
 
@@ -56,7 +56,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
     """Validate the name and settings of a node health check, and return the problems."""
     found = name_problems(spec.name, "name")
     if " " in spec.name:
-        found = [error("check_name_form", where="name", name=quoted(spec.name))]
+        found = [error("check_name_form", where="name", name=quote_name(spec.name))]
     if not 0 < len(spec.targets) <= MAX_CHECK_TARGETS:
         found.append(error("check_target_count", where="targets", most=MAX_CHECK_TARGETS))
     targets = {
@@ -64,13 +64,13 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
         for text in spec.targets[:MAX_CHECK_TARGETS]
     }
     found += [
-        error("check_target_form", where="targets", target=quoted(text)) for text, one in targets.items() if not one
+        error("check_target_form", where="targets", target=quote_name(text)) for text, one in targets.items() if not one
     ]
     if not spec.user and any(isinstance(one, CommandCheck) for one in targets.values()):
         found.append(error("check_command_user", where="user"))
     found += [
         error("check_number_range", where=name, setting=name, least=minimum, most=maximum)
-        for name, (minimum, maximum) in RANGES.items()
+        for name, (minimum, maximum) in CHECK_SETTING_RANGES.items()
         if not minimum <= getattr(spec, name) <= maximum
     ]
     texts = {"user": spec.user, "description": spec.description, "managed_by": spec.managed_by}
@@ -93,7 +93,7 @@ def change_check(
     if changed == spec:
         return no_change(result)
     key = keys.SPEC_CHECK + name.casefold()
-    change = Transaction((guard(key, view.checks[name.casefold()]),), (put(key, changed),), result)
+    change = Transaction((unchanged_guard(key, view.checks[name.casefold()]),), (put(key, changed),), result)
     return with_audit(change, change_context, "set", "check")
 
 
@@ -105,7 +105,7 @@ def delete_check(view: ClusterView, name: str, change_context: ChangeContext) ->
             [error("check_in_use", where="check", check=spec.name, groups=", ".join(groups), group=groups[0])]
         )
     result = ChangeResult(id=spec.name, name=spec.name)
-    change = Transaction((guard(key, view.checks[name.casefold()]),), (delete(key),), result)
+    change = Transaction((unchanged_guard(key, view.checks[name.casefold()]),), (delete(key),), result)
     return with_audit(change, change_context, "delete", "check")
 
 

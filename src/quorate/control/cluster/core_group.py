@@ -20,9 +20,9 @@ from quorate.control.groups.resource_maintenance import resource_state_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.workload import CORE_ADDRESS, CORE_GROUP, ResourceSpec
+from quorate.model.resources.workload import CORE_ADDRESS_RESOURCE_ID, CORE_GROUP_ID, ResourceSpec
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import NewResource, ResourceChange
 
@@ -37,36 +37,40 @@ def change_cluster_address(view: ClusterView, address: str, change_context: Chan
     holds it.
     """
     combined, current = TransactionBuilder(view), cluster_address(view)
-    done = ChangeResult(id=CORE_GROUP, name=address)
+    done = ChangeResult(id=CORE_GROUP_ID, name=address)
     if address == current:
         return combined.build(replace(done, changed=False))
     if not address:
-        raise Refused([error("core_address_in_use", where="address", group=view.groups[CORE_GROUP].record.name)])
+        raise Refused([error("core_address_in_use", where="address", group=view.groups[CORE_GROUP_ID].record.name)])
     network, problems = _network_of(view, address)
     if network is None:
         raise Refused(problems)
     properties: dict[str, PropertyValue] = {"address": address, "prefix_length": network.prefixlen}
-    if CORE_ADDRESS in view.resources:
-        combined.add(change_resource(view, CORE_ADDRESS, ResourceChange(properties=properties), change_context))
+    if CORE_ADDRESS_RESOURCE_ID in view.resources:
+        combined.add(
+            change_resource(view, CORE_ADDRESS_RESOURCE_ID, ResourceChange(properties=properties), change_context)
+        )
         _repoint_dns_names(combined, current, address, change_context)
-        spec = combined.view.resources[CORE_ADDRESS].record
+        spec = combined.view.resources[CORE_ADDRESS_RESOURCE_ID].record
         if not resource_state_problems(combined.view, spec, frozenset({"online", "starting"})):
-            restarted = fail_resource(combined.view, CORE_ADDRESS, change_context)  # clients can use the address now
+            restarted = fail_resource(
+                combined.view, CORE_ADDRESS_RESOURCE_ID, change_context
+            )  # clients can use the address now
             combined.add(restarted)
             return combined.build(replace(done, operation=restarted.result.operation))
-        if combined.view.intent(CORE_GROUP).persistent_state:
-            combined.add(start_group(combined.view, CORE_GROUP, change_context))
+        if combined.view.intent(CORE_GROUP_ID).persistent_state:
+            combined.add(start_group(combined.view, CORE_GROUP_ID, change_context))
         return combined.build(done)
-    if CORE_GROUP not in view.groups:
+    if CORE_GROUP_ID not in view.groups:
         group_name = _free_name(CORE_GROUP_NAME, (known.record.name for known in view.groups.values()))
         new_group = NewGroup(name=group_name, properties={"description": "the cluster's own address"})
-        combined.add(create_group(view, new_group, replace(change_context, id=CORE_GROUP)))
+        combined.add(create_group(view, new_group, replace(change_context, id=CORE_GROUP_ID)))
     resource_name = _free_name(
-        ADDRESS_RESOURCE_NAME, (one.name for one in view.resources_of.get(CORE_GROUP, {}).values())
+        ADDRESS_RESOURCE_NAME, (one.name for one in view.resources_of.get(CORE_GROUP_ID, {}).values())
     )
-    new_address = NewResource(name=resource_name, group=CORE_GROUP, type="ip_address", properties=properties)
-    combined.add(create_resource(combined.view, new_address, replace(change_context, id=CORE_ADDRESS)))
-    combined.add(start_group(combined.view, CORE_GROUP, change_context))
+    new_address = NewResource(name=resource_name, group=CORE_GROUP_ID, type="ip_address", properties=properties)
+    combined.add(create_resource(combined.view, new_address, replace(change_context, id=CORE_ADDRESS_RESOURCE_ID)))
+    combined.add(start_group(combined.view, CORE_GROUP_ID, change_context))
     return combined.build(done)
 
 
@@ -84,11 +88,11 @@ def update_dns_names(
             published.append(f"{name.lower()}{dot}{domain}")
             wanted = ResourceChange(properties={"name": published[-1]})
             combined.add(change_resource(combined.view, spec.id, wanted, change_context))
-    return combined.build(ChangeResult(id=CORE_GROUP, name=", ".join(published), changed=bool(published)))
+    return combined.build(ChangeResult(id=CORE_GROUP_ID, name=", ".join(published), changed=bool(published)))
 
 
 def _dns_name_resources(view: ClusterView) -> list[ResourceSpec]:
-    members = view.resources_of.get(CORE_GROUP, {}).values()
+    members = view.resources_of.get(CORE_GROUP_ID, {}).values()
     return sorted((spec for spec in members if spec.type == "network_name"), key=lambda spec: spec.id)
 
 
@@ -117,7 +121,7 @@ def _network_of(view: ClusterView, address: str) -> tuple[Network | None, list[P
     fitting = next((network for network in networks if wanted in network and _is_host_address(wanted, network)), None)
     if fitting is None:
         names = ", ".join(map(str, networks))
-        return None, [error("core_address_elsewhere", where="address", address=quoted(address), networks=names)]
+        return None, [error("core_address_elsewhere", where="address", address=quote_name(address), networks=names)]
     return fitting, []
 
 

@@ -23,10 +23,10 @@ from quorate.core.view.fault_domains import (
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.fault_domains import KINDS, FaultDomain, FaultDomainTree
+from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomain, FaultDomainTree
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, warning
-from quorate.model.records import guard
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, warning
+from quorate.model.records import unchanged_guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 
 FaultDomainByNode = Mapping[int, str]
@@ -64,7 +64,9 @@ def create_fault_domain(
     """Create a site, a rack or a chassis. `quorate node set` assigns nodes to it."""
     domains = fault_domains(view)
     parent = domains.get(request.parent.casefold())
-    kind = request.kind or (KINDS[min(KINDS.index(parent.kind) + 1, 2)] if parent is not None else "site")
+    kind = request.kind or (
+        FAULT_DOMAIN_KINDS[min(FAULT_DOMAIN_KINDS.index(parent.kind) + 1, 2)] if parent is not None else "site"
+    )
     new = FaultDomain(
         name=request.name, kind=kind, parent=request.parent, description=request.description, location=request.location
     )
@@ -134,7 +136,7 @@ def import_fault_domains(
     places = dict.fromkeys(view.nodes, "")
 
     def has_room(_: object) -> bool:
-        return len(problems) <= MAX_PROBLEMS  # each unknown name costs a search for a similar one
+        return len(problems) <= MAX_REPORTED_PROBLEMS  # each unknown name costs a search for a similar one
 
     for rank, given in enumerate(request.domains):
         one = FaultDomain(
@@ -211,8 +213,8 @@ def _build_transaction(
     if not writes:
         return no_change(replace(done, changed=False))
     guards = (
-        guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
-        *(guard(f"{keys.SPEC_NODE}{node}", known) for node, known in sorted(view.nodes.items())),
+        unchanged_guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
+        *(unchanged_guard(f"{keys.SPEC_NODE}{node}", known) for node, known in sorted(view.nodes.items())),
     )
     return with_audit(Transaction(guards, tuple(writes), done), change_context, verb, "fault domain")
 
@@ -246,7 +248,7 @@ def validate_parent_domain(domains: FaultDomainsByName, one: FaultDomain, where:
     if parent is None:
         others = [each.name for each in domains.values() if each is not one]
         return [unknown_name_error("fault domain", one.parent, others, where)]
-    if KINDS.index(one.kind) == KINDS.index(parent.kind) + 1:
+    if FAULT_DOMAIN_KINDS.index(one.kind) == FAULT_DOMAIN_KINDS.index(parent.kind) + 1:
         return []
     return [
         error(

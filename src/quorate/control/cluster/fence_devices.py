@@ -29,16 +29,16 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import (
-    LEAVE_POWER_ON,
-    NEED_PACEMAKER,
-    RANGES,
-    RESERVED,
+    FENCE_SETTING_RANGES,
+    NON_POWER_AGENTS,
+    PACEMAKER_ONLY_AGENTS,
+    RESERVED_AGENT_PARAMETERS,
     FenceDevice,
-    confirms_too_early,
-    is_agent,
+    is_fence_agent_name,
+    is_unsafe_cycle_method,
 )
-from quorate.model.problems import Problem, Refused, error, quoted, warning
-from quorate.model.records import guard
+from quorate.model.problems import Problem, Refused, error, quote_name, warning
+from quorate.model.records import unchanged_guard
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.ports.fencing import AgentResult
 from quorate.ports.secret_keys import CannotDecrypt
@@ -89,7 +89,7 @@ def create_device(
     warnings = () if installed else (warning("fence_agent_missing", where="agent", agent=request.agent),)
     key = _key(request.name)
     result = ChangeResult(id=request.name, name=request.name, warnings=warnings)
-    change = Transaction((guard(key, None),), (put(key, device),), result)
+    change = Transaction((unchanged_guard(key, None),), (put(key, device),), result)
     return with_audit(
         change, change_context, "create", "fence_device", f"{request.agent} for {', '.join(sorted(request.plugs))}"
     )
@@ -98,17 +98,17 @@ def create_device(
 def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
     """Validate the settings of a fence device that do not depend on the cluster's nodes."""
     problems = name_problems(request.name, "name")
-    if not is_agent(request.agent):
-        problems.append(error("fence_agent_form", where="agent", agent=quoted(request.agent)))
-    elif request.agent in NEED_PACEMAKER | LEAVE_POWER_ON:
+    if not is_fence_agent_name(request.agent):
+        problems.append(error("fence_agent_form", where="agent", agent=quote_name(request.agent)))
+    elif request.agent in PACEMAKER_ONLY_AGENTS | NON_POWER_AGENTS:
         problems.append(error("fence_agent_no_proof", where="agent", agent=request.agent))
     for name, plug in request.plugs.items():
         if not plug or not _one_line(plug):
-            problems.append(error("fence_plug_form", where=f"plugs.{name}", plug=quoted(plug)))
+            problems.append(error("fence_plug_form", where=f"plugs.{name}", plug=quote_name(plug)))
     if not request.plugs:
         problems.append(error("fence_without_nodes", where="plugs"))
     problems += _parameter_problems(request)
-    for field, (minimum, maximum) in RANGES.items():
+    for field, (minimum, maximum) in FENCE_SETTING_RANGES.items():
         number: int = getattr(request, field)
         if not minimum <= number <= maximum:
             problems.append(
@@ -151,7 +151,7 @@ def change_device(
     if changed == current.record:
         return no_change(result)
     key = _key(device.name)
-    change = Transaction((guard(key, current),), (put(key, changed),), result)
+    change = Transaction((unchanged_guard(key, current),), (put(key, changed),), result)
     return with_audit(change, change_context, "set", "fence_device")
 
 
@@ -165,7 +165,7 @@ def delete_device(view: ClusterView, name: str, change_context: ChangeContext) -
     device = find_device(view, name)
     key = _key(device.name)
     known = view.fence_devices[device.name.casefold()]
-    change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=device.name, name=device.name))
+    change = Transaction((unchanged_guard(key, known),), (delete(key),), ChangeResult(id=device.name, name=device.name))
     return with_audit(change, change_context, "delete", "fence_device")
 
 
@@ -188,13 +188,13 @@ def _parameter_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
         for name, value in given.items():
             where = f"{field}.{name}"
             if not _PARAMETER.fullmatch(name):
-                found.append(error("fence_parameter_form", where=where, parameter=quoted(name)))
-            elif name in RESERVED:
+                found.append(error("fence_parameter_form", where=where, parameter=quote_name(name)))
+            elif name in RESERVED_AGENT_PARAMETERS:
                 found.append(error("fence_parameter_reserved", where=where, parameter=name))
-            elif isinstance(value, str) and confirms_too_early(name, value):
+            elif isinstance(value, str) and is_unsafe_cycle_method(name, value):
                 found.append(error("fence_method_unsafe", where=where))
             if isinstance(value, str) and not _one_line(value):  # the value may be a password, so do not show it
-                found.append(error("fence_value_form", where=where, parameter=quoted(name)))
+                found.append(error("fence_value_form", where=where, parameter=quote_name(name)))
     twice = request.parameters.keys() & request.secrets.keys()
     if twice:
         found.append(error("fence_parameter_twice", where="secrets", parameters=", ".join(sorted(twice))))
@@ -206,7 +206,7 @@ def _one_line(text: str) -> bool:
 
 
 def _key(name: str) -> str:
-    return f"{keys.SPEC_FENCE}{name.casefold()}"
+    return f"{keys.SPEC_FENCE_DEVICE}{name.casefold()}"
 
 
 def list_devices(context: Context) -> FenceDeviceList:

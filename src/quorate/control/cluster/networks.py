@@ -17,9 +17,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.common_properties import INTERFACE, NETWORK, parse_common
+from quorate.model.common_properties import INTERFACE_SCHEMA, NETWORK_SCHEMA, parse_common_properties
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.records import Guard, Write, guard
+from quorate.model.records import Guard, Write, unchanged_guard
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import NewName, PropertyChange
 
@@ -30,7 +30,7 @@ def change_network(
     """Change the role, the metric or the description of a network."""
     problems: list[Problem] = []
     spec = find_network(view, name, problems)
-    values, more = parse_common(NETWORK, request.properties, "properties")
+    values, more = parse_common_properties(NETWORK_SCHEMA, request.properties, "properties")
     problems += more
     if "metric" in values and values.get("auto_metric") is True:
         problems.append(error("metric_contradiction", where="properties.metric"))
@@ -80,7 +80,7 @@ def change_interface(
     """Change the description of a network interface. Nodes detect all its other properties themselves."""
     problems: list[Problem] = []
     found = find_interface(view, name, problems)
-    values, more = parse_common(INTERFACE, request.properties, "properties")
+    values, more = parse_common_properties(INTERFACE_SCHEMA, request.properties, "properties")
     problems += more
     if found is None or problems:
         raise Refused(problems)
@@ -144,17 +144,17 @@ def _rename_in_nodes(view: ClusterView, old: str, new: str, guards: list[Guard],
     for node, known in sorted(view.nodes.items()):
         if old in known.record.addresses:
             key = f"{keys.SPEC_NODE}{node}"
-            guards.append(guard(key, known))
+            guards.append(unchanged_guard(key, known))
             writes.append(put(key, replace(known.record, addresses=renamed(known.record.addresses))))
     cluster = view.cluster
     if cluster is not None and old in {**cluster.record.networks, **cluster.record.client_networks}:
         networks, clients = renamed(cluster.record.networks), renamed(cluster.record.client_networks)
-        guards.append(guard(keys.SPEC_CLUSTER, cluster))
+        guards.append(unchanged_guard(keys.SPEC_CLUSTER, cluster))
         writes.append(put(keys.SPEC_CLUSTER, replace(cluster.record, networks=networks, client_networks=clients)))
 
 
 def _guard(view: ClusterView, spec: NetworkSpec) -> Guard:
-    return guard(keys.SPEC_NETWORK + spec.id, view.networks[spec.id])
+    return unchanged_guard(keys.SPEC_NETWORK + spec.id, view.networks[spec.id])
 
 
 def _all_guards(view: ClusterView) -> tuple[Guard, ...]:

@@ -17,10 +17,10 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.common_properties import CLUSTER, fields_of, parse_common
-from quorate.model.common_properties.cluster import ADDRESS
+from quorate.model.common_properties import CLUSTER_SCHEMA, parse_common_properties, to_record_fields
+from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.schema.changes import NewName, PropertyChange
 
 
@@ -36,11 +36,11 @@ def change_cluster(
 ) -> Transaction[ChangeResult]:
     """Set cluster properties, after validating that the new values are consistent."""
     known = cluster_record(view)
-    values, problems = parse_common(CLUSTER, request.properties, "properties")
+    values, problems = parse_common_properties(CLUSTER_SCHEMA, request.properties, "properties")
     if has_errors(problems):
         raise Refused(problems)
-    address = values.pop(ADDRESS.name, None)
-    changed = with_profile_transition(known.record, replace(known.record, **fields_of(CLUSTER, values)))
+    address = values.pop(CLUSTER_ADDRESS_PROPERTY.name, None)
+    changed = with_profile_transition(known.record, replace(known.record, **to_record_fields(CLUSTER_SCHEMA, values)))
     problems = timing_problems(changed) + schedule_problems(changed) + time_zone_problems(changed)
     if problems:
         raise Refused(problems)
@@ -51,7 +51,7 @@ def change_cluster(
     if address is not None:
         made = change_cluster_address(combined.view, str(address), change_context)
         combined.add(made)
-        values[ADDRESS.name], operation = address, made.result.operation
+        values[CLUSTER_ADDRESS_PROPERTY.name], operation = address, made.result.operation
         warnings += made.result.warnings
     done = ChangeResult(id=known.record.id, name=known.record.name, operation=operation, warnings=warnings)
     if not combined.writes:
@@ -104,7 +104,7 @@ def write_cluster_spec(
 ) -> Transaction[ChangeResult]:
     """Build the transaction that writes the cluster's record, guarded against concurrent changes."""
     change = Transaction(
-        guards=(guard(keys.SPEC_CLUSTER, known),),
+        guards=(unchanged_guard(keys.SPEC_CLUSTER, known),),
         writes=(put(keys.SPEC_CLUSTER, changed),),
         result=ChangeResult(id=changed.id, name=changed.name, warnings=warnings),
     )

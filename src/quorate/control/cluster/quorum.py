@@ -18,9 +18,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error, quoted
-from quorate.model.quorum.configuration import LIGHT_KINDS, QuorumModel, QuorumSpec, StorageKind
-from quorate.model.records import guard
+from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QuorumModel, QuorumSpec, QuorumStorageKind
+from quorate.model.records import unchanged_guard
 from quorate.model.text.formatting import pluralize
 from quorate.schema.quorum import QuorumRequest
 
@@ -68,19 +68,19 @@ def set_quorum(
     done = ChangeResult(id="quorum", name="quorum", changed=wanted != previous)
     if wanted == previous:
         return no_change(done)
-    change = Transaction((guard(keys.SPEC_QUORUM, view.quorum),), (put(keys.SPEC_QUORUM, wanted),), done)
+    change = Transaction((unchanged_guard(keys.SPEC_QUORUM, view.quorum),), (put(keys.SPEC_QUORUM, wanted),), done)
     detail = f"{wanted.model} {wanted.kind} {wanted.path}".strip()
     return with_audit(change, change_context, "set", "quorum", detail)
 
 
-def requested_storage(request: QuorumRequest) -> tuple[StorageKind, str]:
+def requested_storage(request: QuorumRequest) -> tuple[QuorumStorageKind, str]:
     """Return the kind and path of the requested quorum storage, or two empty strings if there is none."""
     kind, path = next(iter(_named_storages(request).items()), ("", ""))
     return kind, posixpath.normpath(path) if path.startswith("/") else path
 
 
-def _named_storages(request: QuorumRequest) -> dict[StorageKind, str]:
-    named: dict[StorageKind, str | None] = {
+def _named_storages(request: QuorumRequest) -> dict[QuorumStorageKind, str]:
+    named: dict[QuorumStorageKind, str | None] = {
         "directory": request.directory,
         "block_device": request.device,
         "witness": request.witness,
@@ -92,7 +92,7 @@ def _named_storages(request: QuorumRequest) -> dict[StorageKind, str]:
 
 
 def _storage_problems(
-    request: QuorumRequest, previous: QuorumSpec, model: str, kind: StorageKind, path: str
+    request: QuorumRequest, previous: QuorumSpec, model: str, kind: QuorumStorageKind, path: str
 ) -> list[Problem]:
     found: list[Problem] = []
     if len(_named_storages(request)) > 1:
@@ -105,14 +105,14 @@ def _storage_problems(
         found.append(error("light_witness_missing", where="storage"))
     elif model != "node_majority" and not named_kind:
         found.append(error("quorum_storage_missing", where="storage", model=model))
-    elif model != "node_majority" and light != (named_kind in LIGHT_KINDS):
+    elif model != "node_majority" and light != (named_kind in LIGHT_WITNESS_STORAGE_KINDS):
         found.append(error("quorum_storage_unfit", where="storage", model=model, kind=named_kind))
     if kind in {"s3", "azure"}:
         pass  # the node that tested the storage has also checked its address
     elif kind == "witness":
         found += witness_address_problems(path)
     elif kind and not path.startswith("/"):
-        found.append(error("quorum_path_relative", where="storage", path=quoted(path)))
+        found.append(error("quorum_path_relative", where="storage", path=quote_name(path)))
     if model == "disk_only" and (kind or previous.kind) == "witness":
         found.append(error("witness_not_alone", where="model"))
     if kind and previous.kind and (kind, path) != (previous.kind, previous.path):
@@ -128,7 +128,7 @@ def witness_address_problems(path: str) -> list[Problem]:
         good = 1 <= int(port) <= 65535
     except ValueError:
         good = False
-    return [] if good else [error("witness_endpoint_form", where="witness", endpoint=quoted(path))]
+    return [] if good else [error("witness_endpoint_form", where="witness", endpoint=quote_name(path))]
 
 
 def _model_change_problems(view: ClusterView, model: str) -> list[Problem]:

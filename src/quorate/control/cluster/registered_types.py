@@ -23,9 +23,14 @@ from quorate.control.groups.resource_definition import validate_resource_spec, w
 from quorate.core.eligibility.missing_types import type_report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quoted, warning
-from quorate.model.records import guard
-from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTERED_TYPES, TYPE_NAME, RegisteredType
+from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quote_name, warning
+from quorate.model.records import unchanged_guard
+from quorate.model.resources.registered_type import (
+    MAX_REGISTERED_TYPES,
+    MAX_TYPE_CODE_BYTES,
+    TYPE_NAME_PATTERN,
+    RegisteredType,
+)
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resource_types import TypeCode
@@ -53,20 +58,20 @@ def register_type(
         ]
     if has_errors(problems):
         raise Refused(problems)
-    key, result = keys.SPEC_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
-    change = Transaction((guard(key, known),), (put(key, record),), result)
+    key, result = keys.SPEC_RESOURCE_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
+    change = Transaction((unchanged_guard(key, known),), (put(key, record),), result)
     return with_audit(change, change_context, "register", "resource_type", f"version {record.version}")
 
 
 def registration_problems(record: RegisteredType, types: TypeCatalogue, count: int) -> list[Problem]:
     """Validate a resource type's name and code size. `count` is the number of registered types, including it."""
     name, size, problems = record.name, len(record.code.encode()), list[Problem]()
-    if not TYPE_NAME.fullmatch(name):
-        problems.append(error("type_name_form", where="name", name=quoted(name)))
+    if not TYPE_NAME_PATTERN.fullmatch(name):
+        problems.append(error("type_name_form", where="name", name=quote_name(name)))
     elif _is_built_in(types, name):
         problems.append(error("type_built_in", where="name", type=name))
-    if size > MAX_CODE_BYTES:
-        problems.append(error("type_code_too_large", where="code", most=MAX_CODE_BYTES >> 10))
+    if size > MAX_TYPE_CODE_BYTES:
+        problems.append(error("type_code_too_large", where="code", most=MAX_TYPE_CODE_BYTES >> 10))
     if count > MAX_REGISTERED_TYPES:
         problems.append(error("too_many_types", where="name", most=MAX_REGISTERED_TYPES))
     return problems
@@ -113,8 +118,10 @@ def unregister_type(view: ClusterView, name: str, change_context: ChangeContext)
         raise Refused(
             [error("type_in_use", where="name", type=name, resources=names, first=view.resource_name(users[0]))]
         )
-    key = keys.SPEC_TYPE + name  # `create_resource` writes this key again, so the guard also covers a new resource
-    change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=name, name=name))
+    key = (
+        keys.SPEC_RESOURCE_TYPE + name
+    )  # `create_resource` writes this key again, so the guard also covers a new resource
+    change = Transaction((unchanged_guard(key, known),), (delete(key),), ChangeResult(id=name, name=name))
     return with_audit(change, change_context, "unregister", "resource_type")
 
 

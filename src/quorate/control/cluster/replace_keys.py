@@ -15,9 +15,9 @@ from quorate.core.view.reasons import node_label
 from quorate.model import keys
 from quorate.model.cluster.nodes import EvictedNode
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.records import guard
-from quorate.model.security.shared_keys import KEY_STEPS, next_rotation
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.records import unchanged_guard
+from quorate.model.security.shared_keys import KEY_ROTATION_STEPS, next_rotation
 
 
 def find_evicted_node(view: ClusterView, key: str) -> EvictedNode:
@@ -33,8 +33,8 @@ def start_key_rotation(view: ClusterView, change_context: ChangeContext) -> Tran
     cluster, known = cluster_record(view).record, view.key_change
     begun = next_rotation(known.record if known is not None else None)
     change = Transaction(
-        (guard(keys.KEY_CHANGE, known),),
-        (put(keys.KEY_CHANGE, begun),),
+        (unchanged_guard(keys.KEY_ROTATION, known),),
+        (put(keys.KEY_ROTATION, begun),),
         ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(_restart_warnings(view))),
     )
     return with_audit(change, change_context, "replace keys", "cluster")
@@ -77,8 +77,8 @@ def key_rotation_warnings(view: ClusterView) -> list[Problem]:
     known = view.key_change
     if known is None or key_rotation_outcome(view) == "done":
         return []
-    step, node_in_turn = KEY_STEPS.index(known.record.step) + 1, known.record.node_in_turn
-    if node_in_turn == QUORUM_VOTER:
+    step, node_in_turn = KEY_ROTATION_STEPS.index(known.record.step) + 1, known.record.node_in_turn
+    if node_in_turn == QUORUM_RESOURCE_VOTER_ID:
         return [warning("witness_keys_being_replaced", where="cluster", step=step)]
     place = node_label(view, node_in_turn) if node_in_turn is not None else "all nodes"
     return [warning("keys_being_replaced", where="cluster", step=step, place=place)]

@@ -22,14 +22,14 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error, quoted, warning
-from quorate.model.records import Write, guard
+from quorate.model.problems import Problem, Refused, error, quote_name, warning
+from quorate.model.records import Write, unchanged_guard
 from quorate.model.security.sessions import (
-    IDLE_TIMEOUT_S,
-    LINK_TTL_S,
+    SESSION_IDLE_TIMEOUT_S,
     SESSION_TTL_S,
+    SIGN_IN_LINK_TTL_S,
     ConsoleSession,
-    Password,
+    PasswordRecord,
     SignInLink,
 )
 from quorate.model.security.users import RoleName
@@ -66,23 +66,23 @@ def set_password(
     if not role:
         role = current.record.role if current is not None else _role_of_certificates(view, name, change_context.at_s)
     if not role:
-        problems.append(error("role_needed", where="role", name=quoted(name)))
+        problems.append(error("role_needed", where="role", name=quote_name(name)))
     elif role not in get_args(RoleName):
         problems.append(unknown_value_error("role", role, get_args(RoleName), "role"))
     if problems:
         raise Refused(problems)
     key = keys.PASSWORD + name.casefold()
     chosen = next(one for one in get_args(RoleName) if one == role)
-    record = Password(name=name, role=chosen, hash=hashed, set_at=change_context.at, author=change_context.author)
+    record = PasswordRecord(name=name, role=chosen, hash=hashed, set_at=change_context.at, author=change_context.author)
     change = Transaction(
-        (guard(key, current),),
+        (unchanged_guard(key, current),),
         (put(key, record), *session_deletions(view, name)),
         ChangeResult(id=name.casefold(), name=name, warnings=_higher_role_warnings(view, record, change_context.at_s)),
     )
     return with_audit(change, change_context, "set password", "user", role)
 
 
-def _higher_role_warnings(view: ClusterView, password: Password, now_s: float) -> tuple[Problem, ...]:
+def _higher_role_warnings(view: ClusterView, password: PasswordRecord, now_s: float) -> tuple[Problem, ...]:
     highest = max((password.role, *_certificate_roles(view, password.name, now_s)), key=lambda role: Role[role.upper()])
     if highest == password.role:
         return ()
@@ -113,7 +113,7 @@ def create_session(view: ClusterView, session: str, record: ConsoleSession) -> T
         keys.SESSION + session,
         [delete(keys.SESSION + own) for own in unneeded[:MAX_DELETES_PER_TRANSACTION]],
     )
-    return Transaction((guard(key, None),), (put(key, record), *deletions), record)
+    return Transaction((unchanged_guard(key, None),), (put(key, record), *deletions), record)
 
 
 def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSession, valid: Container[str]) -> list[str]:
@@ -126,7 +126,7 @@ def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSessio
 
 def new_session(name: str, role: RoleName, credential: str, source: str, now_s: float) -> ConsoleSession:
     """Return the record of a session that starts now."""
-    lasts_s = IDLE_TIMEOUT_S if role == "administrator" else SESSION_TTL_S
+    lasts_s = SESSION_IDLE_TIMEOUT_S if role == "administrator" else SESSION_TTL_S
     return ConsoleSession(
         name=name, role=role, began_s=now_s, until_s=now_s + lasts_s, source=source, credential=credential
     )
@@ -134,7 +134,7 @@ def new_session(name: str, role: RoleName, credential: str, source: str, now_s: 
 
 def extend_session(session: ConsoleSession, now_s: float) -> ConsoleSession | None:
     """Return an administrator's session with its idle timeout renewed, or None if no extension is due."""
-    until_s = min(now_s + IDLE_TIMEOUT_S, session.began_s + SESSION_TTL_S)
+    until_s = min(now_s + SESSION_IDLE_TIMEOUT_S, session.began_s + SESSION_TTL_S)
     if session.role != "administrator" or until_s < session.until_s + SESSION_EXTEND_INTERVAL_S:
         return None
     return replace(session, until_s=until_s)
@@ -149,7 +149,7 @@ def create_sign_in_link(
     """
     role = next(one for one in get_args(RoleName) if one == caller.role.name.lower())
     now_s, credential = change_context.at_s, caller.credential or node_credential(own_node)
-    record = SignInLink(name=caller.name, role=role, until_s=now_s + LINK_TTL_S, credential=credential)
+    record = SignInLink(name=caller.name, role=role, until_s=now_s + SIGN_IN_LINK_TTL_S, credential=credential)
     links = {own: known.record for own, known in view.sign_in_links.items()}
     previous = [own for own, link in links.items() if link.name == caller.name]
     previous += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
@@ -157,7 +157,7 @@ def create_sign_in_link(
         keys.SIGN_IN_LINK + code,
         [delete(keys.SIGN_IN_LINK + own) for own in previous[:MAX_DELETES_PER_TRANSACTION]],
     )
-    return Transaction((guard(key, None),), (put(key, record), *deletions), record)
+    return Transaction((unchanged_guard(key, None),), (put(key, record), *deletions), record)
 
 
 def find_valid_sign_in_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLink]:
@@ -177,7 +177,7 @@ def redeem_sign_in_link(
     begun = create_session(
         view, session, new_session(link.name, link.role, link.credential, source, change_context.at_s)
     )
-    return Transaction((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.result)
+    return Transaction((*begun.guards, unchanged_guard(key, known)), (*begun.writes, delete(key)), begun.result)
 
 
 def authenticate_session(view: ClusterView, known: ConsoleSession | None, now_s: float) -> Caller | None:
@@ -196,7 +196,7 @@ def end_session(view: ClusterView, session_id: str, change_context: ChangeContex
         )
     ((key, known),) = found.items()
     done = ChangeResult(id=key[:SESSION_ID_LENGTH], name=known.record.name)
-    change = Transaction((guard(keys.SESSION + key, known),), (delete(keys.SESSION + key),), done)
+    change = Transaction((unchanged_guard(keys.SESSION + key, known),), (delete(keys.SESSION + key),), done)
     return with_audit(change, change_context, "end session", "user")
 
 

@@ -15,9 +15,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.nodes import Destruction
+from quorate.model.cluster.nodes import DestroyClusterRequest
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.records import Guard, Write, guard
+from quorate.model.records import Guard, Write, unchanged_guard
 from quorate.model.text.formatting import pluralize
 from quorate.schema.cluster import DestroyRequest
 
@@ -58,12 +58,12 @@ def destroy_cluster(
     guards, writes = _stop_node_writes(view, change_context.at_s)
     destroyed = replace(
         cluster,
-        destroyed=Destruction(
+        destroyed=DestroyClusterRequest(
             id=change_context.id, author=change_context.author, reason=change_context.reason, at=change_context.at
         ),
     )
     change = Transaction(
-        guards=(guard(keys.SPEC_CLUSTER, known), *guards),
+        guards=(unchanged_guard(keys.SPEC_CLUSTER, known), *guards),
         writes=(put(keys.SPEC_CLUSTER, destroyed), *writes),
         result=ChangeResult(
             id=cluster.id,
@@ -95,7 +95,7 @@ def _stop_node_writes(view: ClusterView, at_s: float) -> tuple[list[Guard], list
         if intent.stopping and not intent.restarting:
             continue
         key = f"{keys.INTENT_NODE}{node}"
-        guards.append(guard(key, known))
+        guards.append(unchanged_guard(key, known))
         writes.append(put(key, replace(intent, stopping=True, restarting=False, requested_at_s=at_s)))
     return guards, writes
 

@@ -28,9 +28,9 @@ from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.records import guard
-from quorate.model.security.sessions import Password
-from quorate.model.security.users import MAX_DAYS, RoleName, UserCertificate
+from quorate.model.records import unchanged_guard
+from quorate.model.security.sessions import PasswordRecord
+from quorate.model.security.users import MAX_VALIDITY_DAYS, RoleName, UserCertificate
 from quorate.model.text.formatting import pluralize
 from quorate.schema.users import UserCertificateRequest, UserList, UserView
 
@@ -61,8 +61,8 @@ def issue_certificate(
             )
     if request.role not in get_args(RoleName):
         problems.append(unknown_value_error("role", request.role, get_args(RoleName), "role"))
-    if not 1 <= request.days <= MAX_DAYS:
-        problems.append(error("certificate_days", where="days", days=request.days, most=MAX_DAYS))
+    if not 1 <= request.days <= MAX_VALIDITY_DAYS:
+        problems.append(error("certificate_days", where="days", days=request.days, most=MAX_VALIDITY_DAYS))
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     elif key_hash in view.users or any(known.record.public_key == key_hash for known in view.nodes.values()):
@@ -79,7 +79,7 @@ def issue_certificate(
     )
     key = keys.USER + key_hash
     change = Transaction(
-        (guard(key, None),), (put(key, record), *(delete(keys.USER + own) for own in replaced)), record
+        (unchanged_guard(key, None),), (put(key, record), *(delete(keys.USER + own) for own in replaced)), record
     )
     return with_audit_record(
         change,
@@ -112,7 +112,7 @@ def renew_certificate(
     if renewed.expires_s < known.record.expires_s + SECONDS_PER_DAY:
         return no_change(known.record)
     key = keys.USER + key_hash
-    change = Transaction((guard(key, known),), (put(key, renewed),), renewed)
+    change = Transaction((unchanged_guard(key, known),), (put(key, renewed),), renewed)
     return with_audit_record(
         change, change_context, verb="renew", kind="user", object_id=key_hash, object_name=renewed.name
     )
@@ -152,7 +152,7 @@ def revoke_remaining_access(view: ClusterView, name: str, change_context: Change
     return no_change(ChangeResult(id=name, name=name, changed=False))
 
 
-def _access_records(view: ClusterView) -> dict[str, UserCertificate | Password]:
+def _access_records(view: ClusterView) -> dict[str, UserCertificate | PasswordRecord]:
     return {
         **{keys.USER + key: known.record for key, known in sorted(view.users.items())},
         **{keys.PASSWORD + key: known.record for key, known in view.passwords.items()},

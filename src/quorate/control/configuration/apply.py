@@ -35,9 +35,9 @@ from quorate.control.nodes import properties as node_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.history.changes import FieldChange, ObjectChange, Plain
+from quorate.model.history.changes import FieldChange, JsonObject, ObjectChange
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.model.resources.names import full_name
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
@@ -76,7 +76,9 @@ def _guarded(view: ClusterView, change: Transaction[ChangeResult]) -> Transactio
     """Add a guard on every spec that the transaction writes, because it may be committed later."""
     known = {each.key for each in change.guards}
     found = {write.key for write in change.writes if spec_class_of(write.key) is not None} - known
-    return replace(change, guards=(*change.guards, *(guard(key, cached_spec(view, key)) for key in sorted(found))))
+    return replace(
+        change, guards=(*change.guards, *(unchanged_guard(key, cached_spec(view, key)) for key in sorted(found)))
+    )
 
 
 def compare_configuration(
@@ -192,7 +194,7 @@ def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[O
     return tuple(found)
 
 
-def _shorten_diff(change: ObjectChange, after: Plain) -> ObjectChange:
+def _shorten_diff(change: ObjectChange, after: JsonObject) -> ObjectChange:
     if change.action == "changed":
         return change
     shown = after.keys() - {"id", "name", "since_s"}

@@ -21,9 +21,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.checks import CheckSpec
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.common_properties import PropertyClass, find_common
+from quorate.model.common_properties import PropertySchema, find_common_property
 from quorate.model.monitoring.alerts import AlertReceiver
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.security.secret import Secret
@@ -112,7 +112,7 @@ class ApplyCommandRunner:
             waiting = later
 
     def _is_consequence(self, problem: Problem) -> bool:
-        return problem.code == "name_unknown" and any(quoted(name) in problem.what for name in self._failed)
+        return problem.code == "name_unknown" and any(quote_name(name) in problem.what for name in self._failed)
 
     def with_managed_by(self, path: str, kind: str, settings: Settings, current: ManagedSpec | None) -> Settings:
         """Return the settings of an object with its `managed_by` label.
@@ -141,9 +141,9 @@ class ApplyCommandRunner:
             self.run(path, lambda view, _: add_secret_placeholders(view, known, key, missing))
 
 
-def reset_omitted_settings(kind: PropertyClass, settings: Settings) -> Settings:
+def reset_omitted_settings(kind: PropertySchema, settings: Settings) -> Settings:
     """Return the settings with None for every missing property, which resets it to its default."""
-    given = {found.name for name in settings if (found := find_common(kind.settable, name)) is not None}
+    given = {found.name for name in settings if (found := find_common_property(kind.settable, name)) is not None}
     return {d.name: None for d in kind.settable if d.name not in given} | settings
 
 

@@ -13,7 +13,7 @@ from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, resource
 from quorate.model import keys
-from quorate.model.resources.dependency import providers
+from quorate.model.resources.dependency import referenced_resources
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import ResourceSpec
 
@@ -34,7 +34,7 @@ def prune_unlisted_objects(commands: ApplyCommandRunner) -> None:
         _delete(
             commands,
             f"group_sets.{group_set.name}",
-            keys.SPEC_SET + group_set.id,
+            keys.SPEC_GROUP_SET + group_set.id,
             group_sets.delete_group_set,
             group_set.id,
         )
@@ -55,11 +55,11 @@ def prune_unlisted_objects(commands: ApplyCommandRunner) -> None:
         _delete(commands, f"checks.{check.name}", key, checks.delete_check, check.name)
     for device in [known.record for known in view.fence_devices.values()]:
         if is_unlisted(device, _folded(wanted.fence_devices)):
-            key = keys.SPEC_FENCE + device.name.casefold()
+            key = keys.SPEC_FENCE_DEVICE + device.name.casefold()
             _delete(commands, f"fence_devices.{device.name}", key, fencing.delete_device, device.name)
     for receiver in [known.record for known in view.alert_receivers.values()]:
         if is_unlisted(receiver, _folded(wanted.alert_receivers)):
-            key = keys.SPEC_ALERT + receiver.name.casefold()
+            key = keys.SPEC_ALERT_RECEIVER + receiver.name.casefold()
             _delete(commands, f"alert_receivers.{receiver.name}", key, alerts.delete_receiver, receiver.name)
 
 
@@ -81,7 +81,7 @@ def _delete(
 def _sort_dependents_first(found: list[ResourceSpec]) -> list[ResourceSpec]:
     ordered, left = list[ResourceSpec](), {spec.id: spec for spec in found}
     while left:
-        needed = {own for spec in left.values() for own in providers(spec.depends_on)}
+        needed = {own for spec in left.values() for own in referenced_resources(spec.depends_on)}
         free = [spec for own, spec in left.items() if own not in needed] or list(left.values())
         ordered += free
         for spec in free:

@@ -24,11 +24,11 @@ from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.common_properties import (
     CLUSTER_PROPERTIES,
     GROUP_PROPERTIES,
+    GROUP_SET_SCHEMA,
     NETWORK_PROPERTIES,
     NODE_PROPERTIES,
     RESOURCE_PROPERTIES,
-    SET,
-    values_of,
+    to_property_values,
 )
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.resources.dependency import format_dependency
@@ -161,7 +161,7 @@ def export_group_set(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
     """Return a group set's entry for a configuration file."""
     groups = tuple(view.groups[own].record.name for own in spec.groups if own in view.groups)
     return GroupSetEntry(
-        settings=non_default_settings(spec, SET.settable), groups=groups, depends_on=_waits_for(view, spec)
+        settings=non_default_settings(spec, GROUP_SET_SCHEMA.settable), groups=groups, depends_on=_waits_for(view, spec)
     )
 
 
@@ -192,7 +192,7 @@ def non_default_settings(
 ) -> Settings:
     """Return the settings of a record that differ from their defaults. `defaults` replaces some of the defaults."""
     special = defaults or {}
-    values = values_of(record, definitions)
+    values = to_property_values(record, definitions)
     values |= {"copies": "all"} if values.get("copies") == ALL_INSTANCES else {}
     return {d.name: values[d.name] for d in definitions if values[d.name] != special.get(d.name, d.default)}
 

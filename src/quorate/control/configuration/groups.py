@@ -19,7 +19,7 @@ from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import GROUP, SET
+from quorate.model.common_properties import GROUP_SCHEMA, GROUP_SET_SCHEMA
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import PropertyChange
 from quorate.schema.checks import CheckChange, NewCheck
@@ -53,7 +53,10 @@ def apply_groups(commands: ApplyCommandRunner) -> None:
             commands.create(name, path, groups.create_group, NewGroup(name=name, properties=settings))
         elif export_group(view, spec).settings != settings:
             commands.run(
-                path, groups.change_group, spec.id, PropertyChange(properties=reset_omitted_settings(GROUP, settings))
+                path,
+                groups.change_group,
+                spec.id,
+                PropertyChange(properties=reset_omitted_settings(GROUP_SCHEMA, settings)),
             )
 
 
@@ -96,7 +99,7 @@ def apply_group_sets(commands: ApplyCommandRunner) -> None:
         settings = commands.with_managed_by(path, "group set", entry.settings, spec)
         if spec is None or export_group_set(view, spec) == replace(entry, settings=settings):
             continue
-        change = PropertyChange(properties=reset_omitted_settings(SET, settings))
+        change = PropertyChange(properties=reset_omitted_settings(GROUP_SET_SCHEMA, settings))
         commands.run(path, group_sets.change_group_set_properties, spec.id, change)
         request = GroupSetRequest(groups=entry.groups, depends_on=entry.depends_on)
         commands.run(path, group_sets.change_group_set, spec.id, request)
@@ -141,7 +144,7 @@ def _fence_device(commands: ApplyCommandRunner, name: str, entry: FenceDeviceEnt
             parameters = dict.fromkeys(current.parameters) | unlisted | entry.parameters
             change = FenceChange(parameters=parameters, secrets={**secrets}, plugs=entry.plugs, **settings)
             commands.run(path, fencing.change_device, name, change)
-    commands.add_secret_placeholders(path, keys.SPEC_FENCE + name.casefold(), entry.secrets)
+    commands.add_secret_placeholders(path, keys.SPEC_FENCE_DEVICE + name.casefold(), entry.secrets)
 
 
 def apply_alert_receivers(commands: ApplyCommandRunner) -> None:
@@ -168,4 +171,4 @@ def _alert_receiver(commands: ApplyCommandRunner, name: str, entry: AlertReceive
             unlisted = dict.fromkeys(current.secrets.keys() - set(entry.secrets))
             change = AlertReceiverChange(secrets={**unlisted, **secrets}, **settings)
             commands.run(path, alerts.change_receiver, name, change)
-    commands.add_secret_placeholders(path, keys.SPEC_ALERT + name.casefold(), entry.secrets)
+    commands.add_secret_placeholders(path, keys.SPEC_ALERT_RECEIVER + name.casefold(), entry.secrets)

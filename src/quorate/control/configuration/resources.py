@@ -12,7 +12,7 @@ from quorate.control.groups import checkpoints, resource_definition
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, replace
-from quorate.model.common_properties import RESOURCE
+from quorate.model.common_properties import RESOURCE_SCHEMA
 from quorate.model.problems import error
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyKind
@@ -103,7 +103,7 @@ def _change(commands: ApplyCommandRunner, member: _FileResource, settings: Setti
     request = ResourceChange(
         properties=dict.fromkeys((*sorted(removed), *unlisted)) | entry.properties | secrets,
         secrets=entry.secrets,
-        common=reset_omitted_settings(RESOURCE, settings),
+        common=reset_omitted_settings(RESOURCE_SCHEMA, settings),
         depends_on=entry.depends_on,
         possible_owners=entry.possible_owners,
         starts_after=entry.starts_after,

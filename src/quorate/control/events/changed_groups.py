@@ -8,11 +8,18 @@ from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.resources.clones import stored_id
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.schema.events import StoreChange
 
 CHANGE_HISTORY_SIZE: Final = 200
-_IGNORED_PREFIXES: Final = (keys.AUDIT, keys.PAST, keys.NAME, keys.SESSION, keys.SIGN_IN_LINK, keys.PLANNED_MOVES)
+_IGNORED_PREFIXES: Final = (
+    keys.AUDIT,
+    keys.CHANGE_VALUES,
+    keys.NAME_INDEX,
+    keys.SESSION,
+    keys.SIGN_IN_LINK,
+    keys.PLANNED_MOVES,
+)
 """Prefixes of store keys whose changes are not reported, because no cluster-wide API view shows them."""
 
 
@@ -29,7 +36,7 @@ class GroupChangeTracker:
         for key in changed or ():
             if key.startswith(_IGNORED_PREFIXES):
                 continue
-            known = view.groups.get(stored_id(_group_of(view, key)))
+            known = view.groups.get(strip_instance_suffix(_group_of(view, key)))
             if known is None:
                 others = True  # also if the group was deleted
             else:

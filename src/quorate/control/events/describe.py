@@ -19,8 +19,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeIntent
-from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, shown_state
-from quorate.model.text.formatting import pluralize, readable
+from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, display_state
+from quorate.model.text.formatting import humanize_identifier, pluralize
 
 
 class EventDetector:
@@ -165,7 +165,7 @@ class EventDetector:
             record = view.incidents[incident].record
             data: EventData = {"incident": record.id, "cause": record.cause, "duration_ms": record.duration_ms}
             nodes = ", ".join(node_name(view, node) for node in record.nodes)
-            yield ClusterEvent("incident", nodes, data, {"summary": record.sentence})
+            yield ClusterEvent("incident", nodes, data, {"summary": record.summary})
         self._incidents = set(view.incidents)
 
     def _describe_moves(self, view: ClusterView) -> Iterator[ClusterEvent]:
@@ -237,7 +237,7 @@ class EventDetector:
             params["to"] = node_name(view, record.to)
             yield ClusterEvent("group_leaving", name, {**data, "to": record.to}, params, reasons)
         else:
-            yield ClusterEvent("group_assigned", name, {**data, "former": record.former}, params, reasons)
+            yield ClusterEvent("group_assigned", name, {**data, "former": record.previous_owner}, params, reasons)
 
     def _describe_states(self, view: ClusterView, group: str) -> Iterator[ClusterEvent]:
         known = view.assignments.get(group)
@@ -256,7 +256,7 @@ class EventDetector:
                 continue  # the new owner has not reported yet; the event about the assignment says enough
             data: EventData = {"state": state.state, "former": before.state, "group": group, "restarts": state.restarts}
             params = {
-                "state": readable(shown_state(state.state)),
+                "state": humanize_identifier(display_state(state.state)),
                 "owner": node_name(view, known.record.owner),
                 "detail": f": {state.detail}" if state.detail else "",
             }

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import NamedTuple, TypeAlias
 
 from quorate.model.messages.events import EVENTS
-from quorate.model.messages.message import filled
+from quorate.model.messages.message import fill_template
 
 EventData: TypeAlias = Mapping[str, str | int]
 """The machine-readable details of an event, by name."""
@@ -34,4 +34,4 @@ class ClusterEvent(NamedTuple):
     @property
     def text(self) -> str:
         """The event's message from the catalog, with its placeholders filled in."""
-        return filled(EVENTS[self.code].text, {**self.data, "name": self.name, **self.params})
+        return fill_template(EVENTS[self.code].text, {**self.data, "name": self.name, **self.params})

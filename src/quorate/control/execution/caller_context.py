@@ -19,8 +19,8 @@ from quorate.model import keys
 from quorate.model.problems import Refused, error
 from quorate.model.records import CommitResult, Guard, StoreSnapshot, WatchBatch, Write
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import AGENT_TYPES
-from quorate.model.resources.resource_type import Manifest, Violation
+from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
+from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.ports.store import Store
 
 
@@ -68,7 +68,7 @@ class _RestrictedTypeCatalog:
         del type_name, code
         return "only an administrator can make a node run code"
 
-    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
         """Skip validation: resource agents validate as root, so only an administrator's input may reach them."""
         del type_name, name, values
         return None
@@ -80,7 +80,7 @@ class _RestrictedTypeCatalog:
         return tuple(name for name in self._installed if text.casefold() in name.casefold())
 
     def _known_name(self, type_name: str) -> str:
-        if type_name in self._used or type_name.replace(AGENT_TYPES, "ocf:", 1) in self._installed:
+        if type_name in self._used or type_name.replace(REPLICATED_OCF_TYPE_PREFIX, "ocf:", 1) in self._installed:
             return type_name
         built_in = type_name.casefold().replace(" ", "_")  # WSFC has names such as `IP Address`
         return built_in if built_in in self._installed else ""

@@ -16,7 +16,7 @@ from quorate.model.base import LocalValue, Value, encode, replace
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
-from quorate.model.records import Absent, Delete, Guard, Put, Write
+from quorate.model.records import Delete, Guard, KeyAbsent, Put, Write
 from quorate.ports.secret_keys import SecretKeys
 
 A = TypeVar("A", bound=Value)
@@ -134,4 +134,4 @@ def with_audit_record(
         left=left,
         objects=objects,
     )
-    return replace(change, guards=(*change.guards, Absent(key)), writes=(*change.writes, put(key, record)))
+    return replace(change, guards=(*change.guards, KeyAbsent(key)), writes=(*change.writes, put(key, record)))

@@ -18,10 +18,10 @@ from quorate.core.view.fault_domains import configured_domains
 from quorate.model import keys
 from quorate.model.base import Value, decode, replace
 from quorate.model.cluster.enrolment import AuditRecord
-from quorate.model.common_properties import CLASSES, find_common
-from quorate.model.history.changes import Edit, FieldChange, pack
-from quorate.model.records import Absent, Guard, Put, Write, guard
-from quorate.model.resources.properties import with_unit
+from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
+from quorate.model.history.changes import FieldChange, KeyEdit, pack_edits
+from quorate.model.records import Guard, KeyAbsent, Put, Write, unchanged_guard
+from quorate.model.resources.properties import format_property_value
 
 A = TypeVar("A", bound=Value)
 MAX_AUDIT_DETAIL_LENGTH: Final = 300
@@ -29,7 +29,7 @@ MAX_AUDIT_DETAIL_LENGTH: Final = 300
 
 def audit_id(change: Transaction[A]) -> str:
     """Return the id of the transaction's audit record, or "" if it has none."""
-    found = (g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT))
+    found = (g.key for g in change.guards if isinstance(g, KeyAbsent) and g.key.startswith(keys.AUDIT))
     return next(found, "").removeprefix(keys.AUDIT)
 
 
@@ -39,7 +39,7 @@ def with_undo_record(view: ClusterView, change: Transaction[A]) -> Transaction[A
     if not own:
         return change
     guarded = {each.key for each in change.guards}
-    edits, guards = list[Edit](), list[Guard]()
+    edits, guards = list[KeyEdit](), list[Guard]()
     for write in change.writes:
         found = spec_class_of(write.key)
         if found is None:
@@ -53,19 +53,19 @@ def with_undo_record(view: ClusterView, change: Transaction[A]) -> Transaction[A
         after = spec_to_dict(decode(write.value, found[1], write.key)) if isinstance(write, Put) else None
         if before == after:
             continue
-        edits.append(Edit(key=write.key, before=before, after=after))
+        edits.append(KeyEdit(key=write.key, before=before, after=after))
         if write.key not in guarded:
-            guards.append(guard(write.key, known))
+            guards.append(unchanged_guard(write.key, known))
     if not edits:
         return change
     writes = (
         _with_new_values_in_detail(view, one, edits) if one.key == keys.AUDIT + own else one for one in change.writes
     )
-    kept = put(keys.PAST + own, pack(tuple(edits)))
+    kept = put(keys.CHANGE_VALUES + own, pack_edits(tuple(edits)))
     return replace(change, guards=(*change.guards, *guards), writes=(*writes, kept))
 
 
-def _with_new_values_in_detail(view: ClusterView, write: Write, edits: Iterable[Edit]) -> Write:
+def _with_new_values_in_detail(view: ClusterView, write: Write, edits: Iterable[KeyEdit]) -> Write:
     assert isinstance(write, Put), write
     record = decode(write.value, AuditRecord, write.key)
     if record.detail or record.verb not in {"set", "change", "set-dependency"}:
@@ -76,7 +76,9 @@ def _with_new_values_in_detail(view: ClusterView, write: Write, edits: Iterable[
 
 
 def _new_value(kind: str, field: FieldChange) -> str:
-    definition = find_common(CLASSES[kind].settable, field.field) if kind in CLASSES else None
-    value = field.after if definition is None else with_unit(definition, field.after)
+    definition = (
+        find_common_property(PROPERTY_SCHEMAS[kind].settable, field.field) if kind in PROPERTY_SCHEMAS else None
+    )
+    value = field.after if definition is None else format_property_value(definition, field.after)
     text = ",".join(map(str, value)) if isinstance(value, list) else "" if value is None else value
     return f"{field.field.rpartition('.')[2]}={text}"

@@ -12,7 +12,7 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.problems import Problem, error
 from quorate.model.records import Put, Write
-from quorate.model.resources.clones import AT, may_be_cloned
+from quorate.model.resources.clones import INSTANCE_SEPARATOR, can_be_cloned
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.text.formatting import join_names
 
@@ -24,7 +24,7 @@ def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalo
 
     Only writes of group specs trigger the check, because every change of a resource also rewrites its group's spec.
     """
-    wrong = [one.key for one in writes if AT in one.key and one.key.startswith(_STORED_ONCE)]
+    wrong = [one.key for one in writes if INSTANCE_SEPARATOR in one.key and one.key.startswith(_STORED_ONCE)]
     assert not wrong, f"an instance has no records of its own: {wrong}"
     of_groups = [one for one in writes if one.key.startswith(keys.SPEC_GROUP)]
     specs = (decode(one.value, GroupSpec, one.key) for one in of_groups if isinstance(one, Put))
@@ -40,7 +40,7 @@ def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalo
 def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
     for group in view.cloned_groups.values():
         for spec in view.resources_of.get(group.id, {}).values():
-            if not may_be_cloned(spec):
+            if not can_be_cloned(spec):
                 name, why = view.full_name(spec), _why_not_clonable(spec, types)
                 yield error("cannot_have_copies", where=f"resource.{name}", resource=name, why=why, group=group.name)
     yield from _health_check_problems(view)
@@ -78,7 +78,7 @@ def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
 
 
 def _why_not_clonable(spec: ResourceSpec, types: TypeCatalogue) -> str:
-    if spec.can_have_copies:
+    if spec.can_be_cloned:
         return "it has checkpoints, which only one node may save"
     if spec.is_replicated:
         return "it has replicas, and only one of them may be the primary"

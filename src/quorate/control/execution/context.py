@@ -15,13 +15,13 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
-from quorate.model.cluster.enrolment import Credentials
+from quorate.model.cluster.enrolment import NodeCredentials
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.quorum.configuration import StorageKind
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.configuration import QuorumStorageKind
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.resources.node_check import PreflightRequest, PreflightResult
-from quorate.model.security.shared_keys import KeyStatus, NodeKeys
+from quorate.model.security.shared_keys import KeyRotationProgress, NodeKeys
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
@@ -104,7 +104,7 @@ class Context(ReadContext, Protocol):
     def leads(self) -> bool:
         """Return True if this node acts as coordinator."""
 
-    async def check_storage(self, kind: StorageKind, path: str) -> tuple[Problem, ...]:
+    async def check_storage(self, kind: QuorumStorageKind, path: str) -> tuple[Problem, ...]:
         """Test a disk or directory as quorum storage, and return the problems. Other users of it are not disturbed."""
 
     async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
@@ -131,7 +131,7 @@ class Context(ReadContext, Protocol):
     async def send_probes(self, plan: ProbePlan) -> SentProbes:
         """Send network probe packets to machines that want to join the cluster. Send none if `plan` is invalid."""
 
-    async def newest_witness_log(self, log: MemberLog, *, note: bool) -> MemberLog:
+    async def newest_witness_log(self, log: RaftLogPosition, *, note: bool) -> RaftLogPosition:
         """Return the highest Raft log position that this node has recorded for the witness host's etcd member.
 
         `log` is the position that the witness host reports now. If `note` is True, this node records it.
@@ -173,13 +173,13 @@ class CertificateIssuer(Protocol):
     def shared_keys(self) -> NodeKeys:
         """Return the cluster-wide keys that every node holds."""
 
-    def credentials(self, certificate_request: str, node: NodeSpec) -> Credentials:
+    def credentials(self, certificate_request: str, node: NodeSpec) -> NodeCredentials:
         """Sign a node's certificates from its CSR, and return them with the files that an etcd voter needs."""
 
     def user_certificate(self, certificate_request: str, name: str, expires_s: int) -> tuple[str, str]:
         """Sign a user's certificate. Return it and the node CA's certificate, both in PEM format."""
 
-    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyStatus]:
+    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyRotationProgress]:
         """Sign the certificate of a witness host.
 
         Return it and the certificates of the node CAs, both in PEM format, and this node's progress in rotating the

@@ -10,12 +10,12 @@ import hashlib
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.records import Guard, guard
-from quorate.model.security.sessions import Password
+from quorate.model.records import Guard, unchanged_guard
+from quorate.model.security.sessions import PasswordRecord
 from quorate.model.security.users import UserCertificate
 
 
-def password_credential(password: Password) -> str:
+def password_credential(password: PasswordRecord) -> str:
     """Return the credential id of a password. It differs for each new password, because the hash has a new salt."""
     return f"password {hashlib.sha256(password.hash.encode()).hexdigest()}"
 
@@ -34,7 +34,10 @@ def valid_credentials(view: ClusterView, now_s: float) -> dict[str, Guard]:
     """Map each currently valid credential id to a transaction guard that fails if its record changes."""
     users = ((key, known) for key, known in view.users.items() if known.record.expires_s > now_s)
     return {
-        **{password_credential(one.record): guard(keys.PASSWORD + name, one) for name, one in view.passwords.items()},
-        **{certificate_credential(key, one.record): guard(keys.USER + key, one) for key, one in users},
-        **{node_credential(node): guard(f"{keys.SPEC_NODE}{node}", one) for node, one in view.nodes.items()},
+        **{
+            password_credential(one.record): unchanged_guard(keys.PASSWORD + name, one)
+            for name, one in view.passwords.items()
+        },
+        **{certificate_credential(key, one.record): unchanged_guard(keys.USER + key, one) for key, one in users},
+        **{node_credential(node): unchanged_guard(f"{keys.SPEC_NODE}{node}", one) for node, one in view.nodes.items()},
     }

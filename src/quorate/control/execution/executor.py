@@ -20,9 +20,9 @@ from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.problems import Refused, error
-from quorate.model.records import Absent, CommitResult, Guard, Put, StoreSnapshot, Unchanged, guard
+from quorate.model.records import CommitResult, Guard, KeyAbsent, KeyUnchanged, Put, StoreSnapshot, unchanged_guard
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
 
 A = TypeVar("A", bound=Value)
@@ -99,10 +99,10 @@ def with_spec_order_guard(view: ClusterView, change: Transaction[A]) -> Transact
     Rules such as "no two databases share a directory" depend on objects that the transaction does not write.
     """
     written = {write.key for write in change.writes}
-    if keys.LAST_SPECIFIED in written or not any(key.startswith(keys.SPEC) for key in written):
+    if keys.SPEC_WRITE_GUARD in written or not any(key.startswith(keys.SPEC) for key in written):
         return change
-    guards = (*change.guards, guard(keys.LAST_SPECIFIED, view.last_specified))
-    return replace(change, guards=guards, writes=(Put(keys.LAST_SPECIFIED, b"{}"), *change.writes))
+    guards = (*change.guards, unchanged_guard(keys.SPEC_WRITE_GUARD, view.last_specified))
+    return replace(change, guards=guards, writes=(Put(keys.SPEC_WRITE_GUARD, b"{}"), *change.writes))
 
 
 def new_change_context(
@@ -116,7 +116,7 @@ def new_change_context(
         at=context.wall_time(),
         at_s=at_s,
         id=str(uuid.UUID(bytes=context.entropy(16), version=4)),
-        audit_id=change_id or create_change_id(at_s, context.entropy(RANDOM_BYTES)),
+        audit_id=change_id or create_change_id(at_s, context.entropy(ULID_RANDOM_BYTES)),
         preview=preview,
         types=context.types,
         secret_keys=context.secret_keys,
@@ -200,11 +200,11 @@ def guards_for_corrupt_records(view: ClusterView, guards: Iterable[Guard]) -> tu
     could not be overwritten.
     """
     revisions = ((g, view.corrupt_revision(g.key)) for g in guards)
-    return tuple(g if revision is None else Unchanged(g.key, revision) for g, revision in revisions)
+    return tuple(g if revision is None else KeyUnchanged(g.key, revision) for g, revision in revisions)
 
 
 def _was_already_written(committed: CommitResult, change: Transaction[A]) -> bool:
-    audit = {g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)}
+    audit = {g.key for g in change.guards if isinstance(g, KeyAbsent) and g.key.startswith(keys.AUDIT)}
     return any(item.key in audit for item in committed.current)
 
 
@@ -261,7 +261,7 @@ async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
 
 
 async def _find_written(context: Context, change: Transaction[A]) -> CommitResult | None:
-    audit = [g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)]
+    audit = [g.key for g in change.guards if isinstance(g, KeyAbsent) and g.key.startswith(keys.AUDIT)]
     try:
         snapshot = await context.store.read(keys=audit)
     except (StoreUnavailable, StoreAlarm):

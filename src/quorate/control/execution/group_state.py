@@ -11,19 +11,19 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, error
-from quorate.model.resources.clones import instance_id, stored_id
+from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,
+    DisplayResourceState,
     GroupState,
     GroupStatus,
     ResourceSpec,
     ResourceStatus,
-    ShownResourceState,
+    display_state,
     group_state,
+    is_desired_online,
     should_be_online,
-    shown_state,
-    wants_online,
 )
 
 _STATES_BY_ACTIVITY = ("unable_to_stop", "online", "starting", "stopping", "failed", "cannot_anywhere", "cannot_here")
@@ -115,9 +115,9 @@ def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     )
 
 
-def state_of_resource(view: ClusterView, resource: ResourceSpec) -> ShownResourceState:
+def state_of_resource(view: ClusterView, resource: ResourceSpec) -> DisplayResourceState:
     """Return the state of a resource for display."""
-    state = shown_state(display_status(view, resource).working_state)
+    state = display_state(display_status(view, resource).working_state)
     return "suspended" if resource.group in view.suspended_groups and state not in {"offline", "failed"} else state
 
 
@@ -130,7 +130,7 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
     if view.instances.get(group) or (group in view.groups and view.groups[group].record.is_cloned):
         states_seen = {state_of_group(view, instance) for instance in view.instances.get(group, {}).values()}
         order: tuple[GroupState, ...] = ("online", "partly_online", "starting", "suspended", "failed", "stopping")
-        is_held = not states_seen and wants_online(view.intent(group)) and bool(view.resources_of.get(group))
+        is_held = not states_seen and is_desired_online(view.intent(group)) and bool(view.resources_of.get(group))
         return next((state for state in order if state in states_seen), "on_hold" if is_held else "offline")
     intent, assignment = view.intent(group), assignment_of(view, group)
     members = view.resources_of.get(group, {}).values()
@@ -143,7 +143,7 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
     found = group_state(counting or [state for state, _ in states] or ["offline"])
     if group in view.suspended_groups and found not in {"offline", "failed"}:
         return "suspended"
-    on_hold = assignment is not None and assignment.phase == "hold" and wants_online(intent)
+    on_hold = assignment is not None and assignment.phase == "hold" and is_desired_online(intent)
     return "on_hold" if found == "offline" and on_hold else found
 
 
@@ -161,7 +161,7 @@ def is_group_offline(view: ClusterView, group: str) -> bool:
     """Return True if the group should be offline, and all its resources are offline."""
     members = view.resources_of.get(group, {})
     intent = view.intent(group)
-    wanted = wants_online(intent)
+    wanted = is_desired_online(intent)
     quiet = all(resource_status(view, resource).state in STOPPED_STATES for resource in members.values())
     return not wanted and quiet and is_intent_acknowledged(view, group) and not view.instances.get(group)
 
@@ -200,11 +200,13 @@ def removed_label_problems(
     """
     lost = {label.casefold() for label in node.labels} - {label.casefold() for label in changed.labels}
     here = (one.record for one in view.assignments.values() if node.node in {one.record.owner, one.record.to})
-    running = (now.group for now in here if view.owner_is_up(now) and wants_online(view.intent(now.group)))
+    running = (now.group for now in here if view.owner_is_up(now) and is_desired_online(view.intent(now.group)))
     return [
         error("label_in_use", where="properties.labels", group=spec.name, node=node.name, label=label)
         for spec in (
-            view.groups[group].record for group in running if group in view.groups and stored_id(group) not in stopped
+            view.groups[group].record
+            for group in running
+            if group in view.groups and strip_instance_suffix(group) not in stopped
         )
         for label in spec.needs_labels
         if label.casefold() in lost

@@ -16,7 +16,7 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.history.change_id import change_id_time_s
-from quorate.model.problems import Refused, error, quoted
+from quorate.model.problems import Refused, error, quote_name
 
 MAX_CHANGE_ID_AGE_S: Final = 300.0
 """The maximum difference between the timestamp in a new change's id and this node's clock, in seconds. Audit records
@@ -31,7 +31,7 @@ async def find_committed_change(context: Context, change_id: str, author: str) -
     be read.
     """
     if change_id_time_s(change_id) is None:
-        raise Refused([error("change_id_form", where="change_id", id=quoted(change_id))])
+        raise Refused([error("change_id_form", where="change_id", id=quote_name(change_id))])
     key = keys.AUDIT + change_id
     snapshot = await read_store(context, (key,))
     await wait_for_cache(context, snapshot.position.revision)
@@ -59,5 +59,5 @@ def check_new_change_id(context: Context, change_id: str) -> None:
     """
     if not is_recent_change_id(context, change_id):
         raise Refused(
-            [error("change_id_time", where="change_id", id=quoted(change_id), limit_s=f"{MAX_CHANGE_ID_AGE_S:g}")]
+            [error("change_id_time", where="change_id", id=quote_name(change_id), limit_s=f"{MAX_CHANGE_ID_AGE_S:g}")]
         )

@@ -18,9 +18,9 @@ from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.monitoring.incident import Incident, incident_sort_key
-from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
-from quorate.model.records import Guard, guard
-from quorate.model.resources.clones import AT, instance_id, stored_id
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, quote_name
+from quorate.model.records import Guard, unchanged_guard
+from quorate.model.resources.clones import INSTANCE_SEPARATOR, instance_id, strip_instance_suffix
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 
 T = TypeVar("T")
@@ -41,8 +41,10 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
     spec = found.record if found else view.find(view.stored_groups, name)
     if spec is None and (instance := parse_instance_name(view, name)) is not None:
         problems.append(error("name_of_a_copy", where=where, name=name, stored=instance[0].name))
-    elif spec is None and (group := view.cloned_groups.get(name.partition(AT)[0].casefold())) is not None:
-        instances = (f"{group.name}{AT}{known.record.name}" for known in view.nodes.values())
+    elif (
+        spec is None and (group := view.cloned_groups.get(name.partition(INSTANCE_SEPARATOR)[0].casefold())) is not None
+    ):
+        instances = (f"{group.name}{INSTANCE_SEPARATOR}{known.record.name}" for known in view.nodes.values())
         problems.append(unknown_name_error("group", name, instances, where))
     elif spec is None:
         problems.append(unknown_name_error("group", name, [k.record.name for k in view.stored_groups.values()], where))
@@ -51,7 +53,7 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
 
 def parse_instance_name(view: ClusterView, name: str) -> tuple[GroupSpec, NodeSpec] | None:
     """Return the group and the node for an instance name such as `proxy@node2`, even if it is not running."""
-    own, at, node_part = name.partition(AT)
+    own, at, node_part = name.partition(INSTANCE_SEPARATOR)
     group = find_group(view, own, []) if at else None
     node = find_node(view, node_part, []) if group is not None and group.is_cloned else None
     return (group, node) if group is not None and node is not None else None
@@ -151,7 +153,7 @@ def find_incident(
     newest = max(view.incidents, key=incident_sort_key, default="")
     found = view.incidents.get(newest if incident == LAST_INCIDENT_ALIAS else incident)
     if found is None:
-        problems.append(error("incident_unknown", where=where, incident=quoted(incident)))
+        problems.append(error("incident_unknown", where=where, incident=quote_name(incident)))
     return found.record if found is not None else None
 
 
@@ -197,11 +199,11 @@ def find_each(
 ) -> list[T]:
     """Return the objects with these names. `find` looks up one name.
 
-    A request can contain very many unknown names, so the lookup stops after `MAX_PROBLEMS` of them.
+    A request can contain very many unknown names, so the lookup stops after `MAX_REPORTED_PROBLEMS` of them.
     """
     found, unknown = list[T](), list[Problem]()
     for rank, name in enumerate(names):
-        if len(unknown) >= MAX_PROBLEMS:
+        if len(unknown) >= MAX_REPORTED_PROBLEMS:
             unknown.append(error("more_problems", more="perhaps more problems"))
             break
         one = find(view, name, unknown, f"{where}.{rank}")
@@ -219,13 +221,13 @@ def guard_group(view: ClusterView, group: str) -> Guard:
     resources.
     """
     known = view.groups.get(group)
-    return guard(keys.SPEC_GROUP + stored_id(group), known)
+    return unchanged_guard(keys.SPEC_GROUP + strip_instance_suffix(group), known)
 
 
 def guard_intent(view: ClusterView, group: str) -> Guard:
     """Return a transaction guard that fails if the group's intent (its desired-state record) has changed."""
     known = view.intents.get(group)
-    return guard(keys.INTENT_GROUP + stored_id(group), known)
+    return unchanged_guard(keys.INTENT_GROUP + strip_instance_suffix(group), known)
 
 
 def duplicate_node_problems(view: ClusterView) -> list[Problem]:

@@ -12,11 +12,11 @@ from typing import Final
 from quorate.control.execution.change import delete
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
-from quorate.model.problems import MAX_NAME_LENGTH, Problem, error, quoted, similar_name
-from quorate.model.records import Guard, Put, Write, guard
-from quorate.model.resources.agents import agent_refusal
-from quorate.model.resources.units import unit_of
-from quorate.model.text.formatting import readable
+from quorate.model.problems import MAX_DISPLAYED_NAME_LENGTH, Problem, error, quote_name, suggest_name
+from quorate.model.records import Guard, Put, Write, unchanged_guard
+from quorate.model.resources.agents import unsupported_agent_reason
+from quorate.model.resources.units import unit_name_of_type
+from quorate.model.text.formatting import humanize_identifier
 
 MAX_NAME_CHARS: Final = 63
 """The maximum length of a name. DNS labels have the same limit."""
@@ -31,19 +31,21 @@ def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]
     if form.fullmatch(name) and len(name) <= MAX_NAME_CHARS:
         return []
     allowed = "letters, digits and hyphens" if host else "letters, digits, spaces, and . _ -"
-    return [error("name_form", where=where, name=quoted(name), most=MAX_NAME_CHARS, allowed=allowed)]
+    return [error("name_form", where=where, name=quote_name(name), most=MAX_NAME_CHARS, allowed=allowed)]
 
 
 def unknown_name_error(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
     """Build the error for an object name that does not exist. It suggests the closest existing name."""
     names = sorted(known)
-    similar, shown = similar_name(name, names), _first_of(names)
-    return error("name_unknown", where=where, similar=similar, kind=readable(kind), name=quoted(name), known=shown)
+    similar, shown = suggest_name(name, names), _first_of(names)
+    return error(
+        "name_unknown", where=where, similar=similar, kind=humanize_identifier(kind), name=quote_name(name), known=shown
+    )
 
 
 def ambiguous_name_error(name: str, candidates: Iterable[str], where: str) -> Problem:
     """Build the error for a resource name that exists in several groups."""
-    return error("name_ambiguous", where=where, name=quoted(name), candidates=_first_of(sorted(candidates)))
+    return error("name_ambiguous", where=where, name=quote_name(name), candidates=_first_of(sorted(candidates)))
 
 
 def _first_of(names: list[str]) -> str:
@@ -59,10 +61,10 @@ def unknown_value_error(kind: str, name: str, known: Iterable[str], where: str) 
     shown = ", ".join(names) or "none"
     return error(
         "input_unknown",
-        where=where[:MAX_NAME_LENGTH],
-        similar=similar_name(name, names),
+        where=where[:MAX_DISPLAYED_NAME_LENGTH],
+        similar=suggest_name(name, names),
         kind=kind,
-        name=quoted(name),
+        name=quote_name(name),
         known=shown,
     )
 
@@ -71,15 +73,17 @@ def unusable_type_error(types: TypeCatalogue, name: str, where: str) -> Problem:
     """Build the error for a resource type that is unknown, or whose code is missing or faulty on this node."""
     if ":" in name or name in types.names():
         installed = types.search("")
-        is_refused = name in installed or unit_of(name) or agent_refusal(name.rpartition(":")[2])
-        similar = "" if is_refused else similar_name(name, installed)
-        return error("type_unusable", where=where, similar=similar, type=quoted(name), reason=types.why_unusable(name))
+        is_refused = name in installed or unit_name_of_type(name) or unsupported_agent_reason(name.rpartition(":")[2])
+        similar = "" if is_refused else suggest_name(name, installed)
+        return error(
+            "type_unusable", where=where, similar=similar, type=quote_name(name), reason=types.why_unusable(name)
+        )
     return unknown_value_error("resource type", name, types.names(), where)
 
 
 def name_in_use_error(kind: str, name: str, where: str) -> Problem:
     """Build the error for a name that another object already uses."""
-    return error("name_in_use", where=where, kind=readable(kind), name=quoted(name))
+    return error("name_in_use", where=where, kind=humanize_identifier(kind), name=quote_name(name))
 
 
 def update_name_index(
@@ -89,5 +93,5 @@ def update_name_index(
 
     Both are empty if the names differ only in case.
     """
-    old, new = keys.name(kind, previous), keys.name(kind, wanted)
-    return ((guard(new, None),), (Put(new, object_id.encode()), delete(old))) if old != new else ((), ())
+    old, new = keys.name_index_key(kind, previous), keys.name_index_key(kind, wanted)
+    return ((unchanged_guard(new, None),), (Put(new, object_id.encode()), delete(old))) if old != new else ((), ())

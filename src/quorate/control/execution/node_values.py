@@ -6,8 +6,13 @@ from collections.abc import Mapping
 
 from quorate.control.execution.lookup import find_node
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.problems import MAX_PROBLEMS, Problem, error
-from quorate.model.resources.node_values import AT, node_of, property_of, translate_nodes
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, error
+from quorate.model.resources.node_values import (
+    OVERRIDE_SEPARATOR,
+    map_override_nodes,
+    override_node,
+    override_property_name,
+)
 from quorate.model.resources.properties import PropertyValue
 
 
@@ -16,9 +21,9 @@ def key_with_node_name(view: ClusterView, key: str) -> str:
 
     The key is returned unchanged if there is no such node.
     """
-    number = node_of(key)
+    number = override_node(key)
     known = view.nodes.get(int(number)) if number.isdecimal() else None
-    return key if known is None else f"{property_of(key)}{AT}{known.record.name}"
+    return key if known is None else f"{override_property_name(key)}{OVERRIDE_SEPARATOR}{known.record.name}"
 
 
 def with_node_names(view: ClusterView, stored: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
@@ -28,7 +33,7 @@ def with_node_names(view: ClusterView, stored: Mapping[str, PropertyValue]) -> d
 
 def with_node_numbers(view: ClusterView, named: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return properties with node numbers instead of node names in their keys. Omit values for unknown nodes."""
-    return translate_nodes(named, lambda name: str(node.node) if (node := find_node(view, name, [])) else None)
+    return map_override_nodes(named, lambda name: str(node.node) if (node := find_node(view, name, [])) else None)
 
 
 def with_canonical_node_names(
@@ -38,8 +43,12 @@ def with_canonical_node_names(
     made = dict[str, PropertyValue]()
     for key, value in given.items():
         where = f"properties.{key}"
-        if AT in key and len(problems) <= MAX_PROBLEMS and (node := find_node(view, node_of(key), problems, where)):
-            key = f"{property_of(key)}{AT}{node.name}"
+        if (
+            OVERRIDE_SEPARATOR in key
+            and len(problems) <= MAX_REPORTED_PROBLEMS
+            and (node := find_node(view, override_node(key), problems, where))
+        ):
+            key = f"{override_property_name(key)}{OVERRIDE_SEPARATOR}{node.name}"
         if key in made:
             problems.append(error("property_given_twice", where=where, property=key))
         made[key] = value

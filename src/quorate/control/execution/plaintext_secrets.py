@@ -12,7 +12,7 @@ from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_class_of, spec_name, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, decode, replace
-from quorate.model.problems import MAX_PROBLEMS, Problem, warning
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, warning
 from quorate.model.records import Put
 from quorate.model.security.secret_rule import secrets_in_text
 
@@ -27,7 +27,7 @@ def with_plaintext_warnings(view: ClusterView, change: Transaction[A]) -> Transa
     found = [problem for write in change.writes if isinstance(write, Put) for problem in _warnings(view, write)]
     if not found:
         return change
-    return replace(change, result=replace(result, warnings=(*result.warnings, *found[:MAX_PROBLEMS])))
+    return replace(change, result=replace(result, warnings=(*result.warnings, *found[:MAX_REPORTED_PROBLEMS])))
 
 
 def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, Protocol, TypeVar
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import Manifest, Violation
+from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.runtime.threads import in_thread
 
 T = TypeVar("T")
@@ -45,7 +45,7 @@ class TypeCatalogue(Protocol):
         """
         ...
 
-    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
         """Run a resource type's validation on the properties of resource `name`. Return the violation, or None.
 
         This can take seconds. Call it only with values that the type's manifest allows.

@@ -13,10 +13,10 @@ from quorate.model.base import replace
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Refused, error, warning
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.security.secret import Secret, alert_binding, fence_binding, resource_binding
+from quorate.model.security.secret import Secret, alert_associated_data, fence_associated_data, resource_associated_data
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 
 SecretHolder = AlertReceiver | FenceDevice | ResourceSpec
@@ -36,11 +36,11 @@ def secret_associated_data(holder: SecretHolder, name: str) -> str:
     """
     match holder:
         case AlertReceiver():
-            return alert_binding(holder.name, name)
+            return alert_associated_data(holder.name, name)
         case FenceDevice():
-            return fence_binding(holder.name, name)
+            return fence_associated_data(holder.name, name)
         case ResourceSpec():
-            return resource_binding(holder.id, name)
+            return resource_associated_data(holder.id, name)
 
 
 def describe_secret(holder: SecretHolder, name: str) -> str:
@@ -129,7 +129,7 @@ def add_secret_placeholders(
         for name in secrets
     ]
     result = ChangeResult(id=key.rpartition("/")[2], name=renewed.name, warnings=tuple(warnings))
-    return Transaction((guard(key, known),), (put(key, renewed),), result)
+    return Transaction((unchanged_guard(key, known),), (put(key, renewed),), result)
 
 
 def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> dict[str, str]:

@@ -21,11 +21,11 @@ from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.history.changes import ChangeAction, FieldChange, ObjectChange, Plain
+from quorate.model.history.changes import ChangeAction, FieldChange, JsonObject, ObjectChange
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.dependency import format_dependency
-from quorate.model.resources.registered_type import RegisteredType, version_of
+from quorate.model.resources.registered_type import RegisteredType, code_digest
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 
 _CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
@@ -35,12 +35,12 @@ _CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
     (keys.SPEC_NODE, "node", NodeSpec),
     (keys.SPEC_GROUP, "group", GroupSpec),
     (keys.SPEC_RESOURCE, "resource", ResourceSpec),
-    (keys.SPEC_SET, "set", GroupSetSpec),
+    (keys.SPEC_GROUP_SET, "set", GroupSetSpec),
     (keys.SPEC_NETWORK, "network", NetworkSpec),
-    (keys.SPEC_FENCE, "fence_device", FenceDevice),
-    (keys.SPEC_ALERT, "alert_receiver", AlertReceiver),
+    (keys.SPEC_FENCE_DEVICE, "fence_device", FenceDevice),
+    (keys.SPEC_ALERT_RECEIVER, "alert_receiver", AlertReceiver),
     (keys.SPEC_CHECK, "check", CheckSpec),
-    (keys.SPEC_TYPE, "resource_type", RegisteredType),
+    (keys.SPEC_RESOURCE_TYPE, "resource_type", RegisteredType),
 )
 
 
@@ -63,40 +63,40 @@ def cached_spec(view: ClusterView, key: str) -> Versioned[Any] | None:
         keys.SPEC_NODE: view.nodes,
         keys.SPEC_GROUP: view.stored_groups,
         keys.SPEC_RESOURCE: view.stored_resources,
-        keys.SPEC_SET: view.sets,
+        keys.SPEC_GROUP_SET: view.sets,
         keys.SPEC_NETWORK: view.networks,
-        keys.SPEC_FENCE: view.fence_devices,
-        keys.SPEC_ALERT: view.alert_receivers,
+        keys.SPEC_FENCE_DEVICE: view.fence_devices,
+        keys.SPEC_ALERT_RECEIVER: view.alert_receivers,
         keys.SPEC_CHECK: view.checks,
-        keys.SPEC_TYPE: view.registered_types,
+        keys.SPEC_RESOURCE_TYPE: view.registered_types,
     }
     prefix = next((prefix for prefix in tables if key.startswith(prefix)), None)
     own = key.removeprefix(prefix or "")
     return tables[prefix].get(int(own) if prefix == keys.SPEC_NODE else own) if prefix is not None else None
 
 
-def spec_to_dict(record: Value) -> Plain:
+def spec_to_dict(record: Value) -> JsonObject:
     """Return a record as a plain dict. It contains the names of secrets, but not their values."""
     if isinstance(record, AlertReceiver | FenceDevice | ResourceSpec):
         record = without_secret_values(record)
-    made: Plain = decode(encode(record), dict[str, Any])
+    made: JsonObject = decode(encode(record), dict[str, Any])
     return made
 
 
-def cached_spec_dict(view: ClusterView, key: str) -> Plain | None:
+def cached_spec_dict(view: ClusterView, key: str) -> JsonObject | None:
     """Return the cached spec under this key as a plain dict."""
     known = cached_spec(view, key)
     return spec_to_dict(known.record) if known is not None else None
 
 
-def spec_from_dict(key: str, value: Plain) -> Value:
+def spec_from_dict(key: str, value: JsonObject) -> Value:
     """Convert a plain dict back into the record for this key. Raises CorruptData if it is invalid."""
     found = spec_class_of(key)
     assert found is not None, key
     return decode(encode(value), found[1], key)
 
 
-def flatten_spec(key: str, value: Plain | None) -> dict[str, Any]:
+def flatten_spec(key: str, value: JsonObject | None) -> dict[str, Any]:
     """Return all fields of a spec with their values, including defaults.
 
     Entries of nested mappings get dotted names. Raises CorruptData if the spec is invalid.
@@ -119,7 +119,9 @@ def changed_fields(before: Mapping[str, Any], after: Mapping[str, Any]) -> tuple
     return tuple(name for name in dict.fromkeys((*before, *after)) if before.get(name) != after.get(name))
 
 
-def diff_object(view: ClusterView, key: str, before: Plain | None, after: Plain | None) -> ObjectChange | None:
+def diff_object(
+    view: ClusterView, key: str, before: JsonObject | None, after: JsonObject | None
+) -> ObjectChange | None:
     """Return the diff between two versions of an object, or None if they are equal.
 
     Other objects in the diff are shown under their current names.
@@ -142,7 +144,7 @@ def diff_object(view: ClusterView, key: str, before: Plain | None, after: Plain 
 def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
     """Describe a field's change for the history. Viewers can read it, so secrets and type code are masked."""
     if field == "code":
-        old, new = (version_of(code.encode()) if isinstance(code, str) else None for code in (before, after))
+        old, new = (code_digest(code.encode()) if isinstance(code, str) else None for code in (before, after))
         return FieldChange(field="version", before=old, after=new)
     if field.startswith("properties."):
         return FieldChange(field=key_with_node_name(view, field), before=before, after=after)
@@ -152,7 +154,7 @@ def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> Fie
     return FieldChange(field=field, before=_ids_to_names(view, field, before), after=_ids_to_names(view, field, after))
 
 
-def spec_name(key: str, before: Plain | None, after: Plain | None) -> str:
+def spec_name(key: str, before: JsonObject | None, after: JsonObject | None) -> str:
     """Return an object's name from its old and new spec, preferring the new one. Fall back on its store key."""
     return str((after or before or {}).get("name") or key.rpartition("/")[2])
 

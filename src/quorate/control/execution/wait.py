@@ -32,15 +32,15 @@ from quorate.core.view.clones import dependent_group_names, healthy_instance_nod
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.quorum.configuration import MEMBER_MODELS
-from quorate.model.resources.clones import instance_node, stored_id
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_MODELS
+from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import (
-    CORE_ADDRESS,
-    CORE_GROUP,
+    CORE_ADDRESS_RESOURCE_ID,
+    CORE_GROUP_ID,
     STOPPED_STATES,
     Reason,
+    is_desired_online,
     should_be_online,
-    wants_online,
 )
 
 WaitOutcome = Literal["done", "failed", "pending"]
@@ -96,8 +96,8 @@ def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondi
     moved = until_group_moved(group, move, target.__eq__)
 
     def check(view: ClusterView) -> WaitOutcome:
-        stored = stored_id(group)
-        if not view.resources_of.get(stored) or not wants_online(view.intent(stored)):
+        stored = strip_instance_suffix(group)
+        if not view.resources_of.get(stored) or not is_desired_online(view.intent(stored)):
             return "failed"  # the group is deleted, has no resources that could be online, or should be offline
         if view.groups[stored].record.is_cloned:
             return _clone_start_outcome(view, group)
@@ -111,7 +111,7 @@ def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondi
 
 
 def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
-    spec = view.groups[stored_id(group)].record
+    spec = view.groups[strip_instance_suffix(group)].record
     decided = decide_group(PlacementState(view), spec, DecisionTime(0.0))
     instances = [group] if is_clone_instance(group) else view.assigned_ids(group)
     if decided.decisions or spec.id in view.assignments or not is_intent_acknowledged(view, spec.id):
@@ -119,7 +119,7 @@ def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
     found = {instance_health(view, instance) for instance in instances}
     if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
         return "pending"
-    is_enough = not is_clone_instance(group) and len(healthy_instance_nodes(view, group)) >= spec.copies
+    is_enough = not is_clone_instance(group) and len(healthy_instance_nodes(view, group)) >= spec.instances
     return "done" if is_enough or ("works" in found and "failed" not in found) else "failed"
 
 
@@ -128,7 +128,7 @@ def until_core_group_online(restart: str) -> WaitCondition:
 
     `restart` is the id of the request that restarts the address after a change, or "" if there is none.
     """
-    restarted, online = until_resource_failed(CORE_ADDRESS, restart), until_group_online(CORE_GROUP)
+    restarted, online = until_resource_failed(CORE_ADDRESS_RESOURCE_ID, restart), until_group_online(CORE_GROUP_ID)
 
     def check(view: ClusterView) -> WaitOutcome:
         outcome: WaitOutcome = restarted(view) if restart else "done"
@@ -397,7 +397,7 @@ def _nodes_to_wait_for(view: ClusterView) -> dict[int, Versioned[NodeSpec]]:
 def are_votes_settled(view: ClusterView) -> bool:
     """Return True if the quorum votes match the quorum settings as far as possible, and no change is pending."""
     spec = view.quorum_spec
-    wanted = spec.model in MEMBER_MODELS
+    wanted = spec.model in QUORUM_RESOURCE_MODELS
     up = view.authority.up()
     votes = {
         node: NodeVote(bool(known.record.votes), known.record.vote_pending, known.record.weight, node in up)

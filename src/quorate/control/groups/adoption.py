@@ -17,10 +17,10 @@ from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.records import guard
-from quorate.model.resources.database_jobs import DATABASE_TYPE
-from quorate.model.resources.replication import Adoption, ReplicationRecord
-from quorate.model.resources.workload import Reason, ResourceSpec, wants_online
+from quorate.model.records import unchanged_guard
+from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
+from quorate.model.resources.replication import DataAdoption, ReplicationRecord
+from quorate.model.resources.workload import Reason, ResourceSpec, is_desired_online
 from quorate.schema.groups import AdoptionRequest
 
 
@@ -28,7 +28,7 @@ def database_resource_of(view: ClusterView, name: str) -> ResourceSpec:
     """Return the database resource of a group. Raises Refused."""
     group = find_or_refuse(find_group, view, name)
     spec = replicated_resource(view, group.id)
-    if spec is None or spec.type != DATABASE_TYPE:
+    if spec is None or spec.type != POSTGRESQL_TYPE:
         raise Refused([error("group_without_database", where="group", group=group.name)])
     return spec
 
@@ -66,13 +66,13 @@ def adopt_data(
         raise Refused(problems)
     known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id
     statuses = (one.record for one in view.replicas.get(spec.id, {}).values())
-    wanted = Adoption(node=node.node, folder=request.folder)
+    wanted = DataAdoption(node=node.node, directory=request.folder)
     record = with_adoption(known.record if known is not None else ReplicationRecord(), wanted, view.nodes, statuses)
     guards = (
-        guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]),
-        guard(keys.ASSIGNMENT + group.id, view.assignments.get(group.id)),
+        unchanged_guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]),
+        unchanged_guard(keys.ASSIGNMENT + group.id, view.assignments.get(group.id)),
         guard_intent(view, group.id),
-        guard(place, known),
+        unchanged_guard(place, known),
     )
     change = Transaction(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))
     source = f" in {request.folder}" if request.folder else ""
@@ -96,7 +96,7 @@ def _is_stopped(view: ClusterView, group: str) -> bool:
     """Return True if the group is offline. A failed owner's last report is ignored: fencing is checked separately."""
     now = assignment_of(view, group)
     is_lost = now is not None and not view.owner_is_up(now)
-    return is_group_offline(view, group) or (is_lost and not wants_online(view.intent(group)))
+    return is_group_offline(view, group) or (is_lost and not is_desired_online(view.intent(group)))
 
 
 def until_data_adopted(first: ClusterView, done: ChangeResult) -> WaitCondition:

@@ -19,7 +19,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB, Checkpoint
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error, quoted, warning
+from quorate.model.problems import Problem, Refused, error, quote_name, warning
 from quorate.model.records import Write
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import CheckpointList, CheckpointView, NewCheckpoint
@@ -134,9 +134,9 @@ def _remedy_for_failed_save(needed_limit_kib: int) -> str:
 
 def resource_data_deletions(view: ClusterView, spec: ResourceSpec) -> tuple[Write, ...]:
     """Return the store writes that delete a resource's stored values, replication records and checkpoint files."""
-    writes: list[Write] = [delete(keys.STORED_VALUES + spec.id)]
+    writes: list[Write] = [delete(keys.RESOURCE_DATA + spec.id)]
     writes += [delete(keys.REPLICATION + spec.id)] if spec.id in view.replication else []
-    writes += [delete(keys.status_replica(node, spec.id)) for node in view.replicas.get(spec.id, {})]
+    writes += [delete(keys.replica_status_key(node, spec.id)) for node in view.replicas.get(spec.id, {})]
     return (*writes, *checkpoint_deletions(view, spec.id, spec.checkpoints))
 
 
@@ -146,9 +146,9 @@ def checkpoint_deletions(view: ClusterView, resource: str, checkpoints: Iterable
     for known in checkpoints:
         if (resource, known.id) not in view.checkpoints:
             continue
-        writes.append(delete(keys.checkpoint(resource, known.id)))
+        writes.append(delete(keys.checkpoint_key(resource, known.id)))
         writes += [
-            delete(keys.checkpoint_chunk(resource, known.id, slot, number))
+            delete(keys.checkpoint_chunk_key(resource, known.id, slot, number))
             for slot in ("a", "b")
             for number in range(view.checkpoints[(resource, known.id)].record.max_chunks)
         ]
@@ -171,7 +171,7 @@ def checkpoint_path_problems(resource: str, others: Sequence[str], path: str) ->
 def unsuitable_path_problems(path: str) -> list[Problem]:
     """Return a problem if a checkpoint path is malformed, or covers files of the system or of Quorate."""
     if not path.startswith("/") or posixpath.normpath(path) != path or path.startswith("//") or not path.isprintable():
-        return [error("checkpoint_path", where="path", path=quoted(path))]
+        return [error("checkpoint_path", where="path", path=quote_name(path))]
     if (
         path in _SYSTEM_PATHS
         or path.startswith(_SYSTEM_PREFIXES)

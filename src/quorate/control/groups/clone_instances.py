@@ -15,7 +15,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.clones import instance_id
-from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, wants_online
+from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, is_desired_online
 from quorate.model.text.formatting import join_names
 
 
@@ -35,7 +35,7 @@ def start_instance(
         raise Refused(
             [error("copy_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]
         )
-    if not wants_online(intent):
+    if not is_desired_online(intent):
         intent = replace(intent, persistent_state=True, stopped_on=tuple(sorted(view.nodes)))
     wanted = replace(
         intent,
@@ -51,7 +51,7 @@ def stop_instance(
 ) -> Transaction[ChangeResult]:
     """Stop a cloned group's instance on one node until it is started again. Dependent groups leave the node first."""
     intent, instance = view.intent(group.id), instance_id(group.id, node.node)
-    if node.node in intent.stopped_on or not wants_online(intent):
+    if node.node in intent.stopped_on or not is_desired_online(intent):
         return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
     wanted = replace(intent, stopped_on=tuple(sorted((*intent.stopped_on, node.node))))
     return _change(view, group, instance, wanted, context, "offline")
@@ -75,7 +75,7 @@ def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> 
     names = [
         spec.name
         for spec in view.clone_dependents.values()
-        if group.name.casefold() in map(str.casefold, spec.needs_copy_of) and wants_online(view.intent(spec.id))
+        if group.name.casefold() in map(str.casefold, spec.needs_copy_of) and is_desired_online(view.intent(spec.id))
     ]
     if not names:
         return []

@@ -22,9 +22,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import RESOURCE_PROPERTIES, values_of
+from quorate.model.common_properties import RESOURCE_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.resources.dependency import format_dependency, providers
+from quorate.model.resources.dependency import format_dependency, referenced_resources
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import parse_private_properties
 from quorate.model.resources.workload import ResourceSpec
@@ -109,7 +109,7 @@ def _dependencies_in_order(spec: ResourceSpec, members: dict[str, ResourceSpec])
     found: dict[str, ResourceSpec] = {}
 
     def visit(one: ResourceSpec) -> None:
-        for other in providers(one.depends_on):
+        for other in referenced_resources(one.depends_on):
             if other in members and other not in found:
                 visit(members[other])
                 found.setdefault(other, members[other])
@@ -145,7 +145,7 @@ def _new_resource(
         type=one.type,
         properties=with_node_names(view, one.properties) | with_canonical_node_names(view, given, []),
         secrets=tuple(one.secrets),
-        common=values_of(one, tuple(d for d in RESOURCE_PROPERTIES if d.name != "managed_by")),
+        common=to_property_values(one, tuple(d for d in RESOURCE_PROPERTIES if d.name != "managed_by")),
         depends_on=format_dependency(tuple(tuple(part) for part in kept if part)),
         possible_owners=tuple(node_name(view, node) for node in one.possible_owners),
         starts_after=tuple(made.get(other, other) for other in order),

@@ -12,14 +12,20 @@ from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.problems import Problem, error, limited_problems
-from quorate.model.resources.dependency import Expression, find_cycle, format_dependency, parse_dependency, providers
+from quorate.model.problems import Problem, error, to_capped_problems
+from quorate.model.resources.dependency import (
+    DependencyExpression,
+    find_cycle,
+    format_dependency,
+    parse_dependency,
+    referenced_resources,
+)
 from quorate.model.resources.workload import ResourceSpec
 
 
 def resolve_dependency(
     view: ClusterView, text: str, group: str, resource: str, resource_name: str, problems: list[Problem]
-) -> Expression:
+) -> DependencyExpression:
     """Parse a dependency expression, and return it with ids instead of names.
 
     Adds a problem for every syntax error, and for every name that is unknown or from another group.
@@ -36,7 +42,9 @@ def resolve_dependency(
         names = [member.name for member in members.values() if member.id != resource]
         return unknown_name_error("resource", entry, names, "depends_on")
 
-    problems += limited_problems([entry for entry in providers(written) if entry.casefold() not in by_name], describe)
+    problems += to_capped_problems(
+        [entry for entry in referenced_resources(written) if entry.casefold() not in by_name], describe
+    )
     return tuple(tuple(by_name[e.casefold()] for e in part if e.casefold() in by_name) for part in written)
 
 
@@ -54,7 +62,7 @@ def resolve_start_order(
     members = [member for member in view.resources_of.get(group, {}).values() if member.id != resource]
     by_name = _ids_by_name(view, members)
     known = [member.name for member in members]
-    problems += limited_problems(
+    problems += to_capped_problems(
         [entry for entry in names if entry.casefold() not in by_name],
         lambda entry: unknown_name_error("resource", entry, known, "starts_after"),
     )
@@ -62,12 +70,17 @@ def resolve_start_order(
 
 
 def resource_cycle_problems(
-    view: ClusterView, group: str, resource: str, resource_name: str, expression: Expression, after: tuple[str, ...]
+    view: ClusterView,
+    group: str,
+    resource: str,
+    resource_name: str,
+    expression: DependencyExpression,
+    after: tuple[str, ...],
 ) -> list[Problem]:
     """Return a problem if the dependencies and the start order of a group would form a cycle (behaviours 03 D-4)."""
     members = view.resources_of.get(group, {})
-    edges = {m.id: (*providers(m.depends_on), *m.starts_after) for m in members.values()}
-    cycle = find_cycle({**edges, resource: (*providers(expression), *after)})
+    edges = {m.id: (*referenced_resources(m.depends_on), *m.starts_after) for m in members.values()}
+    cycle = find_cycle({**edges, resource: (*referenced_resources(expression), *after)})
     if not cycle:
         return []
     names_of = {member.id: member.name for member in members.values()} | {resource: resource_name}
@@ -80,7 +93,9 @@ def resource_cycle_problems(
     return [error("circular_dependency", where="starts_after" if ordered else "depends_on", path=path)]
 
 
-def online_dependency_problems(view: ClusterView, spec: ResourceSpec, expression: Expression) -> list[Problem]:
+def online_dependency_problems(
+    view: ClusterView, spec: ResourceSpec, expression: DependencyExpression
+) -> list[Problem]:
     """Return a problem if a resource is online, but its new dependency is not satisfied now (behaviours 03 §3.3)."""
     if resource_status(view, spec).state not in {"online", "starting"}:
         return []

@@ -14,8 +14,8 @@ from quorate.control.groups.resource_definition import change_resource
 from quorate.core.explain.impact import offline_impact_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.resources.dependency import Expression, format_dependency, providers
-from quorate.model.resources.workload import ResourceSpec, shown_state
+from quorate.model.resources.dependency import DependencyExpression, format_dependency, referenced_resources
+from quorate.model.resources.workload import ResourceSpec, display_state
 from quorate.schema.dependencies import (
     DependencyRequest,
     DependencyResponse,
@@ -32,7 +32,7 @@ def add_dependency(
 ) -> Transaction[ChangeResult]:
     """Add one resource to the dependencies of another."""
     spec, other = _both(view, name, request.on)
-    if other.id in providers(spec.depends_on):
+    if other.id in referenced_resources(spec.depends_on):
         raise Refused(
             [error("dependency_already_exists", where="on", resource=view.resource_name(spec), on=other.name)]
         )
@@ -45,10 +45,10 @@ def remove_dependency(
 ) -> Transaction[ChangeResult]:
     """Remove the dependency of a resource on another resource, wherever the other resource occurs in the expression."""
     spec, other = _both(view, name, request.on)
-    if other.id not in providers(spec.depends_on):
+    if other.id not in referenced_resources(spec.depends_on):
         raise Refused([error("dependency_not_found", where="on", resource=view.resource_name(spec), on=other.name)])
     parts = (tuple(entry for entry in part if entry != other.id) for part in spec.depends_on)
-    left: Expression = tuple(part for part in parts if part)
+    left: DependencyExpression = tuple(part for part in parts if part)
     return change_resource(view, spec.id, ResourceChange(depends_on=format_dependency(left)), change_context)
 
 
@@ -115,15 +115,15 @@ def _view(view: ClusterView, spec: ResourceSpec) -> DependencyView:
     def title(own: str) -> str:
         return members[own].name if own in members else own
 
-    users = (member.name for member in members.values() if spec.id in providers(member.depends_on))
+    users = (member.name for member in members.values() if spec.id in referenced_resources(member.depends_on))
     return DependencyView(
         resource=spec.name,
         group=view.groups[spec.group].record.name,
         expression=format_dependency(spec.depends_on, title),
         expression_by_id=format_dependency(spec.depends_on),
-        depends_on=tuple(title(own) for own in providers(spec.depends_on)),
+        depends_on=tuple(title(own) for own in referenced_resources(spec.depends_on)),
         provides_for=tuple(sorted(users, key=str.casefold)),
         starts_after=tuple(sorted((title(own) for own in spec.starts_after), key=str.casefold)),
         parts=tuple(tuple(title(own) for own in part) for part in spec.depends_on),
-        state=shown_state(display_status(view, spec).working_state),
+        state=display_state(display_status(view, spec).working_state),
     )

@@ -54,14 +54,14 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import GROUP, fields_of, parse_common
-from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
-from quorate.model.records import Guard, Put, guard
-from quorate.model.resources.clones import instance_id, stored_id
+from quorate.model.common_properties import GROUP_SCHEMA, parse_common_properties, to_record_fields
+from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
+from quorate.model.records import Guard, Put, unchanged_guard
+from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AcceptedLoss
-from quorate.model.resources.workload import GroupSpec, Move, Reason, wants_online
-from quorate.model.text.formatting import readable
+from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, is_desired_online
+from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 
@@ -79,14 +79,14 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
     if view.find(view.groups, request.name) is not None:
         problems.append(name_in_use_error("group", request.name, "name"))
     preferred = find_nodes(view, request.preferred_owners, problems, "preferred_owners")
-    values, faults = parse_common(GROUP, request.properties, "properties")
+    values, faults = parse_common_properties(GROUP_SCHEMA, request.properties, "properties")
     problems += faults
     fields = _to_spec_fields(view, values, problems)
     if preferred and "preferred_owners" in values:
         problems.append(error("property_given_twice", where="preferred_owners", property="preferred_owners"))
     if request.failback:
         if request.failback not in FAILBACK_TYPES:
-            value, choices = quoted(request.failback), ", ".join(FAILBACK_TYPES)
+            value, choices = quote_name(request.failback), ", ".join(FAILBACK_TYPES)
             problems.append(
                 error("property_choice", where="failback", property="failback", value=value, choices=choices)
             )
@@ -94,9 +94,9 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
     if problems:
         raise Refused(problems)
     spec = replace(GroupSpec(id=change_context.id, name=request.name, preferred_owners=preferred), **fields)
-    name_key = keys.name("group", request.name)
+    name_key = keys.name_index_key("group", request.name)
     change = Transaction(
-        guards=(guard(keys.SPEC_GROUP + spec.id, None), guard(name_key, None)),
+        guards=(unchanged_guard(keys.SPEC_GROUP + spec.id, None), unchanged_guard(name_key, None)),
         writes=(put(keys.SPEC_GROUP + spec.id, spec), Put(name_key, spec.id.encode())),
         result=ChangeResult(id=spec.id, name=spec.name, warnings=placement_warnings(view, spec)),
     )
@@ -109,7 +109,7 @@ def change_group(
     """Set common properties of a group. A list, such as the preferred owners, is replaced completely."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
-    values, faults = parse_common(GROUP, request.properties, "properties")
+    values, faults = parse_common_properties(GROUP_SCHEMA, request.properties, "properties")
     problems += faults
     fields = _to_spec_fields(view, values, problems)
     if spec is None or problems:
@@ -122,7 +122,7 @@ def change_group(
         node, where = node_name(view, needed_proof.node), "properties.required_proof"
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
     warnings = placement_warnings(view, changed)
-    if changed.is_cloned != spec.is_cloned and wants_online(view.intent(spec.id)):
+    if changed.is_cloned != spec.is_cloned and is_desired_online(view.intent(spec.id)):
         warnings += (warning("copies_restart_group", where="properties.copies", group=spec.name),)
     change = Transaction(
         guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
@@ -143,14 +143,16 @@ def _to_spec_fields(view: ClusterView, values: Mapping[str, PropertyValue], prob
     if isinstance(nodes, list) and all(isinstance(node, str) for node in nodes):
         found = find_nodes(view, map(str, nodes), problems, "properties.preferred_owners")
         owners = {"preferred_owners": found} if "preferred_owners" in values else {}
-        return {} if problems else {**fields_of(GROUP, values), **owners}
+        return {} if problems else {**to_record_fields(GROUP_SCHEMA, values), **owners}
     return {}
 
 
 def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
     """Guard the owners' membership, so that the group's fencing requirement cannot be lowered as an owner fails."""
     members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.assigned_ids(group))
-    return tuple(guard(keys.member(member.record.node), member) for member in members if member is not None)
+    return tuple(
+        unchanged_guard(keys.member_key(member.record.node), member) for member in members if member is not None
+    )
 
 
 def delete_group(
@@ -161,8 +163,8 @@ def delete_group(
     spec = find_or_refuse(find_group, view, name)
     members = view.resources_of.get(spec.id, {})
     if not is_group_offline(view, spec.id):
-        state = readable(state_of_group(view, spec.id))
-        wanted = "online" if wants_online(view.intent(spec.id)) else "offline"
+        state = humanize_identifier(state_of_group(view, spec.id))
+        wanted = "online" if is_desired_online(view.intent(spec.id)) else "offline"
         problems.append(error("group_not_offline", where="group", group=spec.name, state=state, desired_state=wanted))
     if members and not with_resources:
         names = ", ".join(sorted(resource.name for resource in members.values()))
@@ -170,7 +172,7 @@ def delete_group(
     problems = problems or deletion_problems(view, members.values())
     if problems:
         raise Refused(problems)
-    deleted_keys = [keys.SPEC_GROUP + spec.id, keys.name("group", spec.name), keys.INTENT_GROUP + spec.id]
+    deleted_keys = [keys.SPEC_GROUP + spec.id, keys.name_index_key("group", spec.name), keys.INTENT_GROUP + spec.id]
     deleted_keys.append(keys.GROUP_DATA + spec.id)
     for resource in members.values():
         deleted_keys.append(keys.SPEC_RESOURCE + resource.id)
@@ -179,19 +181,19 @@ def delete_group(
     known = view.assignments.get(spec.id)
     if known is not None:
         deleted_keys.append(keys.ASSIGNMENT + spec.id)
-        guards.append(guard(keys.ASSIGNMENT + spec.id, known))
+        guards.append(unchanged_guard(keys.ASSIGNMENT + spec.id, known))
     for (node, group), status in view.facts.items():
-        if group != spec.id == stored_id(group):
-            deleted_keys += [keys.GROUP_DATA + group, *(keys.STORED_VALUES + instance_id(own, node) for own in members)]
-        if stored_id(group) == spec.id:
+        if group != spec.id == strip_instance_suffix(group):
+            deleted_keys += [keys.GROUP_DATA + group, *(keys.RESOURCE_DATA + instance_id(own, node) for own in members)]
+        if strip_instance_suffix(group) == spec.id:
             # No resource may have started meanwhile, so the last reports of the owners must not have changed.
-            deleted_keys.append(keys.status_group(node, group))
-            guards.append(guard(keys.status_group(node, group), status))
+            deleted_keys.append(keys.group_status_key(node, group))
+            guards.append(unchanged_guard(keys.group_status_key(node, group), status))
     saved = (write for resource in members.values() for write in resource_data_deletions(view, resource))
     smaller_sets = []
-    for key, known_set in ((keys.SPEC_SET + own, known) for own, known in view.sets.items()):
+    for key, known_set in ((keys.SPEC_GROUP_SET + own, known) for own, known in view.sets.items()):
         if spec.id in (groups := known_set.record.groups):
-            guards.append(guard(key, known_set))
+            guards.append(unchanged_guard(key, known_set))
             smaller_sets.append(put(key, replace(known_set.record, groups=tuple(g for g in groups if g != spec.id))))
     writes = (*(delete(key) for key in deleted_keys), *saved, *smaller_sets)
     change = Transaction(tuple(guards), writes, ChangeResult(id=spec.id, name=spec.name))
@@ -249,7 +251,7 @@ def start_group(
     return change_group_intent(view, spec, wanted, change_context, "online", operation=operation, detail=detail)
 
 
-def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: ChangeContext) -> Move | None:
+def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: ChangeContext) -> GroupMoveRequest | None:
     """Return a move to the best other node if an offline group may not start on its owner, else None."""
     known = view.assignments.get(spec.id)
     if known is None or known.record.phase == "hold" or not is_group_offline(view, spec.id) or spec.locked_from_moving:
@@ -263,7 +265,9 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
     best, _ = choose_node(placement_state, spec, "move", owner=owner, without=frozenset({owner}), runs=True)
     if best is None or view.intent(spec.id).move is not None:
         return None
-    return Move(id=change_context.audit_id, reason=change_context.reason, author=change_context.author, starts=True)
+    return GroupMoveRequest(
+        id=change_context.audit_id, reason=change_context.reason, author=change_context.author, starts=True
+    )
 
 
 def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
@@ -304,7 +308,7 @@ def stop_group(
         return stop_instance(view, *instance, change_context)
     spec = find_or_refuse(find_group, view, name)
     intent = view.intent(spec.id)
-    if not wants_online(intent) and intent.move is None:
+    if not is_desired_online(intent) and intent.move is None:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = [] if ignore_locked else group_locked_problems(view, spec.id)
     problems += [] if force else clone_dependent_problems(view, spec, spec.name)

@@ -24,11 +24,17 @@ from quorate.core.group_run.start_order import StartOrder
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import SET, fields_of, parse_common
-from quorate.model.problems import Problem, Refused, error, limited_problems
-from quorate.model.records import Put, guard
-from quorate.model.resources.dependency import Expression, find_cycle, format_dependency, parse_dependency, providers
-from quorate.model.resources.workload import CORE_GROUP, GroupSetSpec
+from quorate.model.common_properties import GROUP_SET_SCHEMA, parse_common_properties, to_record_fields
+from quorate.model.problems import Problem, Refused, error, to_capped_problems
+from quorate.model.records import Put, unchanged_guard
+from quorate.model.resources.dependency import (
+    DependencyExpression,
+    find_cycle,
+    format_dependency,
+    parse_dependency,
+    referenced_resources,
+)
+from quorate.model.resources.workload import CORE_GROUP_ID, GroupSetSpec
 from quorate.schema.changes import PropertyChange
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetList, GroupSetRequest, GroupSetView
 
@@ -88,9 +94,9 @@ def create_group_set(
     spec = _apply_request(view, GroupSetSpec(id=change_context.id, name=request.name), request, problems)
     if problems:
         raise Refused(problems)
-    key, name_key = keys.SPEC_SET + spec.id, keys.name("set", spec.name)
+    key, name_key = keys.SPEC_GROUP_SET + spec.id, keys.name_index_key("set", spec.name)
     change = Transaction(
-        (guard(key, None), guard(name_key, None)),
+        (unchanged_guard(key, None), unchanged_guard(name_key, None)),
         (put(key, spec), Put(name_key, spec.id.encode())),
         ChangeResult(id=spec.id, name=spec.name),
     )
@@ -114,9 +120,9 @@ def _write_set(
 ) -> Transaction[ChangeResult]:
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    key = keys.SPEC_SET + spec.id
+    key = keys.SPEC_GROUP_SET + spec.id
     change = Transaction(
-        (guard(key, view.sets[spec.id]),), (put(key, changed),), ChangeResult(id=spec.id, name=spec.name)
+        (unchanged_guard(key, view.sets[spec.id]),), (put(key, changed),), ChangeResult(id=spec.id, name=spec.name)
     )
     return with_audit(change, change_context, "set", "set")
 
@@ -127,10 +133,10 @@ def change_group_set_properties(
     """Set common properties of a group set."""
     problems: list[Problem] = []
     spec = find_group_set(view, name, problems)
-    values, faults = parse_common(SET, request.properties, "properties")
+    values, faults = parse_common_properties(GROUP_SET_SCHEMA, request.properties, "properties")
     if spec is None or problems + faults:
         raise Refused([*problems, *faults])
-    return _write_set(view, spec, replace(spec, **fields_of(SET, values)), change_context)
+    return _write_set(view, spec, replace(spec, **to_record_fields(GROUP_SET_SCHEMA, values)), change_context)
 
 
 def delete_group_set(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -140,14 +146,14 @@ def delete_group_set(view: ClusterView, name: str, change_context: ChangeContext
         known.record.name
         for table in (view.sets, view.groups)
         for known in table.values()
-        if spec.id in providers(known.record.depends_on)
+        if spec.id in referenced_resources(known.record.depends_on)
     ]
     if waiting:
         raise Refused([error("set_in_use", where="set", set=spec.name, dependents=", ".join(sorted(waiting)))])
-    key = keys.SPEC_SET + spec.id
+    key = keys.SPEC_GROUP_SET + spec.id
     change = Transaction(
-        (guard(key, view.sets[spec.id]),),
-        (delete(key), delete(keys.name("set", spec.name))),
+        (unchanged_guard(key, view.sets[spec.id]),),
+        (delete(key), delete(keys.name_index_key("set", spec.name))),
         ChangeResult(id=spec.id, name=spec.name),
     )
     return with_audit(change, change_context, "delete", "set")
@@ -162,8 +168,8 @@ def set_group_dependency(
     known = {k.record.name.casefold(): k.record.id for k in view.stored_groups.values()}
     known |= {k.record.name.casefold(): k.record.id for k in view.sets.values()}
     expression = _resolve_expression(request.depends_on, known, problems)
-    problems += _core_group_problems(view, providers(expression), "depends_on")
-    if spec is not None and spec.id == CORE_GROUP and expression:
+    problems += _core_group_problems(view, referenced_resources(expression), "depends_on")
+    if spec is not None and spec.id == CORE_GROUP_ID and expression:
         problems.append(error("core_group_waits", where="depends_on", group=spec.name))
     if spec is not None:
         problems += group_cycle_problems(view, {spec.id: expression}, {})
@@ -180,8 +186,8 @@ def set_group_dependency(
 def _apply_request(
     view: ClusterView, spec: GroupSetSpec, request: GroupSetRequest, problems: list[Problem]
 ) -> GroupSetSpec:
-    given = {d.name: value for d in SET.settable if (value := getattr(request, d.name)) is not None}
-    values, faults = parse_common(SET, given, "")
+    given = {d.name: value for d in GROUP_SET_SCHEMA.settable if (value := getattr(request, d.name)) is not None}
+    values, faults = parse_common_properties(GROUP_SET_SCHEMA, given, "")
     problems += faults
     groups, expression = spec.groups, spec.depends_on
     if request.groups is not None:
@@ -198,39 +204,41 @@ def _apply_request(
     problems += group_cycle_problems(view, {spec.id: expression}, {spec.id: groups})
     if faults:
         return spec
-    return replace(spec, groups=groups, depends_on=expression, **fields_of(SET, values))
+    return replace(spec, groups=groups, depends_on=expression, **to_record_fields(GROUP_SET_SCHEMA, values))
 
 
 def _core_group_problems(view: ClusterView, groups: Iterable[str], where: str) -> list[Problem]:
     """Refuse dependencies on the group with the cluster's virtual IP: its failure must not keep services down."""
-    if CORE_GROUP not in groups:
+    if CORE_GROUP_ID not in groups:
         return []
-    return [error("core_group_awaited", where=where, group=view.groups[CORE_GROUP].record.name)]
+    return [error("core_group_awaited", where=where, group=view.groups[CORE_GROUP_ID].record.name)]
 
 
-def _resolve_expression(text: str, known: dict[str, str], problems: list[Problem]) -> Expression:
+def _resolve_expression(text: str, known: dict[str, str], problems: list[Problem]) -> DependencyExpression:
     written, faults = parse_dependency(text)
     problems += faults
-    unknown = [entry for entry in providers(written) if entry.casefold() not in known]
-    problems += limited_problems(unknown, lambda entry: unknown_name_error("group or set", entry, known, "depends_on"))
+    unknown = [entry for entry in referenced_resources(written) if entry.casefold() not in known]
+    problems += to_capped_problems(
+        unknown, lambda entry: unknown_name_error("group or set", entry, known, "depends_on")
+    )
     return tuple(tuple(known[e.casefold()] for e in part if e.casefold() in known) for part in written)
 
 
 def group_cycle_problems(
-    view: ClusterView, changed: dict[str, Expression], members: dict[str, tuple[str, ...]]
+    view: ClusterView, changed: dict[str, DependencyExpression], members: dict[str, tuple[str, ...]]
 ) -> list[Problem]:
     """Return a problem if a group or group set would wait for itself, directly or through others (PR-11)."""
     edges: dict[str, set[str]] = {}
     sets = {key: known.record for key, known in view.sets.items()}
     for group, spec in ((key, known.record) for key, known in view.stored_groups.items()):
-        edges.setdefault(group, set()).update(providers(changed.get(group, spec.depends_on)))
+        edges.setdefault(group, set()).update(referenced_resources(changed.get(group, spec.depends_on)))
     for own in sets.keys() | members.keys():
         inside = members.get(own, sets[own].groups if own in sets else ())
-        waits = providers(changed.get(own, sets[own].depends_on if own in sets else ()))
+        waits = referenced_resources(changed.get(own, sets[own].depends_on if own in sets else ()))
         edges.setdefault(own, set()).update(inside)  # a group set is ready only when its groups are ready
         for group in inside:
             edges.setdefault(group, set()).update(waits)
-    edges |= {own: edges.get(own, set()) | set(providers(expression)) for own, expression in changed.items()}
+    edges |= {own: edges.get(own, set()) | set(referenced_resources(expression)) for own, expression in changed.items()}
     cycle = find_cycle(edges)
     if not cycle:
         return []

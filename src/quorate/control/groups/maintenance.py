@@ -20,7 +20,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import GroupSpec
 from quorate.schema.groups import MaintenanceRequest
@@ -72,7 +72,7 @@ def set_cluster_maintenance(
     done = ChangeResult(id=cluster.id, name=cluster.name, changed=wanted != intent.maintenance)
     if not done.changed:
         return no_change(done)
-    guards = (guard(keys.INTENT_CLUSTER, known),)
+    guards = (unchanged_guard(keys.INTENT_CLUSTER, known),)
     change = Transaction(guards, (put(keys.INTENT_CLUSTER, replace(intent, maintenance=wanted)),), done)
     return with_audit(change, change_context, maintenance_verb(request), "cluster")
 

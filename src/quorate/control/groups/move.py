@@ -25,7 +25,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.resources.workload import GroupSpec, Move
+from quorate.model.resources.workload import GroupMoveRequest, GroupSpec
 from quorate.schema.groups import MoveRequest
 
 
@@ -74,7 +74,7 @@ def move_group(
         problems.append(error("group_locked_from_moving", where="group", group=spec.name))
     if problems:
         raise Refused(problems)
-    move = Move(
+    move = GroupMoveRequest(
         id=change_context.audit_id,
         to=target.node if target else 0,
         reason=change_context.reason,
@@ -128,5 +128,7 @@ def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> 
         raise Refused([error("nothing_to_cancel", where="group", group=spec.name)])
     if intent.move is not None and intent.move.cancels:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    move = Move(id=change_context.audit_id, reason=change_context.reason, author=change_context.author, cancels=True)
+    move = GroupMoveRequest(
+        id=change_context.audit_id, reason=change_context.reason, author=change_context.author, cancels=True
+    )
     return change_group_intent(view, spec, replace(intent, move=move), change_context, "cancel-move", operation=move.id)

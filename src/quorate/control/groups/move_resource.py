@@ -18,10 +18,10 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.records import Guard, Write, guard
-from quorate.model.resources.dependency import providers
-from quorate.model.resources.workload import STOPPED_STATES, GroupSpec, ResourceSpec, should_be_online, shown_state
-from quorate.model.text.formatting import readable
+from quorate.model.records import Guard, Write, unchanged_guard
+from quorate.model.resources.dependency import referenced_resources
+from quorate.model.resources.workload import STOPPED_STATES, GroupSpec, ResourceSpec, display_state, should_be_online
+from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.resources import MoveResourceRequest
 
 
@@ -29,7 +29,7 @@ def connected_resources(spec: ResourceSpec, members: dict[str, ResourceSpec]) ->
     """Return the resource and all resources that dependencies or start order connect with it, sorted by name."""
     linked: dict[str, set[str]] = {own: set() for own in members}
     for member in members.values():
-        for other in (*providers(member.depends_on), *member.starts_after):
+        for other in (*referenced_resources(member.depends_on), *member.starts_after):
             if other in linked:
                 linked[member.id].add(other)
                 linked[other].add(member.id)
@@ -82,7 +82,7 @@ def move_to_group(
     if target_intent.persistent_state:
         states = {**target_intent.own_states, **dict.fromkeys(sorted(moved_ids), False)}
         writes.append(put(keys.INTENT_GROUP + target.id, replace(target_intent, own_states=states)))
-    guards = [guard(keys.SPEC_RESOURCE + member.id, view.resources[member.id]) for member in moving]
+    guards = [unchanged_guard(keys.SPEC_RESOURCE + member.id, view.resources[member.id]) for member in moving]
     for group in (source, target):
         guards += [guard_group(view, group.id), guard_intent(view, group.id), *_owner_guards(view, group.id)]
     names = ", ".join(member.name for member in moving)
@@ -138,7 +138,7 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
             "moving_resource_not_offline",
             where=f"resource.{view.resource_name(member)}",
             resource=view.resource_name(member),
-            state=readable(shown_state(state)),
+            state=humanize_identifier(display_state(state)),
             desired_state=wanted,
         )
     ]
@@ -148,10 +148,10 @@ def _owner_guards(view: ClusterView, group: str) -> list[Guard]:
     """Guard the group's assignment and its owner's records, so that no resource of the group starts meanwhile."""
     known = view.assignments.get(group)
     if known is None:
-        return [guard(keys.ASSIGNMENT + group, None)]
-    found = [guard(keys.ASSIGNMENT + group, known)]
+        return [unchanged_guard(keys.ASSIGNMENT + group, None)]
+    found = [unchanged_guard(keys.ASSIGNMENT + group, known)]
     member = view.authority.members.get(known.record.owner)
     if member is not None:
-        found.append(guard(keys.member(known.record.owner), member))
+        found.append(unchanged_guard(keys.member_key(known.record.owner), member))
     status = view.facts.get((known.record.owner, group))
-    return [*found, guard(keys.status_group(known.record.owner, group), status)]
+    return [*found, unchanged_guard(keys.group_status_key(known.record.owner, group), status)]

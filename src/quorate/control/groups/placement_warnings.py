@@ -11,8 +11,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.problems import Problem, error, quoted, similar_name, warning
-from quorate.model.resources.workload import GroupSpec, wants_online
+from quorate.model.problems import Problem, error, quote_name, suggest_name, warning
+from quorate.model.resources.workload import GroupSpec, is_desired_online
 
 
 def placement_warnings(view: ClusterView, spec: GroupSpec) -> tuple[Problem, ...]:
@@ -36,7 +36,7 @@ def _source_warnings(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     names = [known.record.name for group, known in view.groups.items() if group in replicated]
     if name.casefold() in map(str.casefold, names):
         return []
-    return [warning("group_without_replicas", where=where, group=name, similar=similar_name(name, names))]
+    return [warning("group_without_replicas", where=where, group=name, similar=suggest_name(name, names))]
 
 
 def violated_placement_warnings(view: ClusterView) -> list[Problem]:
@@ -56,7 +56,7 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     view = placement_state.view
     known = view.assignments.get(spec.id)
     has_rules = spec.demand or spec.anti_affinity_class_names or spec.affinity_enforced or spec.needs_labels
-    if not has_rules or known is None or known.record.phase != "run" or not wants_online(view.intent(spec.id)):
+    if not has_rules or known is None or known.record.phase != "run" or not is_desired_online(view.intent(spec.id)):
         return []
     found = placement_violation(placement_state, spec, known.record.owner)
     if found is None or found.code not in INTER_GROUP_REASON_CODES - CLONE_INSTANCE_REASON_CODES | {"label_missing"}:
@@ -79,7 +79,7 @@ def _site_warnings(view: ClusterView, site: str) -> list[Problem]:
     sites = sorted({known.record.site for known in view.nodes.values() if known.record.site})
     if not site or site in sites:
         return []
-    where, similar, known = "properties.preferred_site", similar_name(site, sites), ", ".join(sites) or "none"
+    where, similar, known = "properties.preferred_site", suggest_name(site, sites), ", ".join(sites) or "none"
     return [warning("preferred_site_unknown", where=where, similar=similar, site=site, known=known)]
 
 
@@ -90,5 +90,5 @@ def time_zone_problems(spec: ClusterSpec) -> list[Problem]:
     try:
         zoneinfo.ZoneInfo(spec.time_zone)
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
-        return [error("time_zone_unknown", where="properties.time_zone", time_zone=quoted(spec.time_zone))]
+        return [error("time_zone_unknown", where="properties.time_zone", time_zone=quote_name(spec.time_zone))]
     return []

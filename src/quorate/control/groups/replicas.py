@@ -22,7 +22,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.model.resources.workload import GroupSpec
-from quorate.model.text.formatting import readable
+from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.groups import ReplicaChoice
 
 
@@ -137,7 +137,7 @@ def replica_request_problem(view: ClusterView, done: ChangeResult, wall_s: float
     if replica is None:
         return error("node_without_replica", where="node", group=group.name, node=name)
     if until_replica_recovered(view, done)(view) != "failed":
-        state = f"{readable(replica.role)}: {replica.detail}".removesuffix(": ")
+        state = f"{humanize_identifier(replica.role)}: {replica.detail}".removesuffix(": ")
         return warning("replica_request_goes_on", where="node", group=group.name, node=name, state=state)
     why = _problem_of(view, group.id, node)
     if replica.role == "node_down" or (replica.role == "incomplete" and why):

@@ -16,9 +16,9 @@ from quorate.core.eligibility.missing_types import is_type_on_any_node
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.problems import Problem, error
-from quorate.model.records import Guard, guard
-from quorate.model.resources.dependency import providers
-from quorate.model.resources.resource_type import Characteristic, Manifest, RequiredDependency, check_properties
+from quorate.model.records import Guard, unchanged_guard
+from quorate.model.resources.dependency import referenced_resources
+from quorate.model.resources.resource_type import Manifest, RequiredDependency, TypeCharacteristic, check_properties
 from quorate.model.resources.workload import ResourceSpec
 
 
@@ -40,7 +40,7 @@ def resource_start_problems(view: ClusterView, resource: ResourceSpec, types: Ty
             about, command = describe_secret(resource, name), command_to_set_secret(view, resource, name)
             found.append(error("secret_missing", where=f"{where}.{name}", secret=about, command=command))
     for required in manifest.required_dependencies:
-        if not any(_meets(view, provider, required, types) for provider in providers(resource.depends_on)):
+        if not any(_meets(view, provider, required, types) for provider in referenced_resources(resource.depends_on)):
             found.append(
                 error(
                     "required_dependency_missing",
@@ -86,9 +86,9 @@ def singleton_problems(view: ClusterView, group: str, manifest: Manifest, *, wit
         if known.record.type == manifest.name and known.record.id != without
     ]
     in_group = [resource for resource in others if resource.group == group]
-    if manifest.has(Characteristic.SINGLE_CLUSTER_INSTANCE) and others:
+    if manifest.has(TypeCharacteristic.SINGLE_CLUSTER_INSTANCE) and others:
         scope, first = "cluster", others[0]
-    elif manifest.has(Characteristic.SINGLE_GROUP_INSTANCE) and in_group:
+    elif manifest.has(TypeCharacteristic.SINGLE_GROUP_INSTANCE) and in_group:
         scope, first = "group", in_group[0]
     elif manifest.is_replicated and (
         other := next(
@@ -123,7 +123,7 @@ def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> lis
     """Return transaction guards that fail if a node goes down, if deleting these resources needs all nodes."""
     if not any(resource.delete_requires_all_nodes for resource in resources):
         return []
-    return [guard(keys.member(node), known) for node, known in sorted(view.authority.members.items())]
+    return [unchanged_guard(keys.member_key(node), known) for node, known in sorted(view.authority.members.items())]
 
 
 def required_dependency_names(manifest: Manifest) -> tuple[tuple[str, ...], tuple[str, ...]]:

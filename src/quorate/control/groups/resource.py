@@ -40,10 +40,16 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.records import Guard, Write
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.dependency import providers
-from quorate.model.resources.workload import STOPPED_STATES, FailRequest, ResourceSpec, should_be_online, shown_state
-from quorate.model.text.formatting import readable
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.dependency import referenced_resources
+from quorate.model.resources.workload import (
+    STOPPED_STATES,
+    FailResourceRequest,
+    ResourceSpec,
+    display_state,
+    should_be_online,
+)
+from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import NewName
 
 
@@ -113,7 +119,7 @@ def fail_resource(view: ClusterView, name: str, change_context: ChangeContext) -
     problems = resource_state_problems(view, spec, frozenset({"online", "starting"}))
     if assignment is None or problems:
         raise Refused(problems)
-    request = FailRequest(id=change_context.audit_id, number=assignment.number, author=change_context.author)
+    request = FailResourceRequest(id=change_context.audit_id, number=assignment.number, author=change_context.author)
     wanted = replace(intent, fail={**intent.fail, spec.id: request})
     return change_group_intent(view, spec, wanted, change_context, "fail", operation=change_context.audit_id)
 
@@ -129,7 +135,7 @@ def delete_resource(
     problems: list[Problem] = []
     state = resource_status(view, spec).state
     if should_be_online(spec, view.intent(spec.group)) or state not in STOPPED_STATES:
-        now = readable(shown_state(state))
+        now = humanize_identifier(display_state(state))
         wanted = "online" if should_be_online(spec, view.intent(spec.group)) else "offline"
         problems.append(
             error(
@@ -142,7 +148,7 @@ def delete_resource(
         )
     problems += deletion_problems(view, (spec,))
     members = view.resources_of.get(spec.group, {})
-    dependents = [resource for resource in members.values() if spec.id in providers(resource.depends_on)]
+    dependents = [resource for resource in members.values() if spec.id in referenced_resources(resource.depends_on)]
     ordered = [resource for resource in members.values() if spec.id in resource.starts_after]
     if dependents and not drop_dependencies:
         names = ", ".join(sorted(resource.name for resource in dependents))
@@ -171,9 +177,15 @@ def delete_resource(
         after = tuple(entry for entry in other.starts_after if entry != spec.id)
         freed = replace(other, depends_on=tuple(part for part in parts if part), starts_after=after)
         writes.append(put(keys.SPEC_RESOURCE + other.id, freed))
-    if spec.id in intent.own_states or spec.id in map(stored_id, intent.fail) or spec.id in intent.resource_maintenance:
+    if (
+        spec.id in intent.own_states
+        or spec.id in map(strip_instance_suffix, intent.fail)
+        or spec.id in intent.resource_maintenance
+    ):
         own = {resource: state for resource, state in intent.own_states.items() if resource != spec.id}
-        fail = {resource: request for resource, request in intent.fail.items() if stored_id(resource) != spec.id}
+        fail = {
+            resource: request for resource, request in intent.fail.items() if strip_instance_suffix(resource) != spec.id
+        }
         left = replace(intent, own_states=own, fail=fail, resource_maintenance=maintenance_except(intent, spec.id))
         writes.append(put(keys.INTENT_GROUP + spec.group, left))
     change = Transaction(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))
@@ -188,14 +200,16 @@ def _resource_and_dependencies(spec: ResourceSpec, members: dict[str, ResourceSp
         at = waiting.pop()
         if at.id not in found:
             found[at.id] = at
-            waiting += [members[entry] for entry in providers(at.depends_on) if entry in members]
+            waiting += [members[entry] for entry in referenced_resources(at.depends_on) if entry in members]
     return found
 
 
 def resource_and_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
     """Return the resource and all that depend on it, directly or indirectly, even as one of several alternatives."""
     found = {spec.id: spec}
-    while more := [m for m in members.values() if m.id not in found and set(providers(m.depends_on)) & found.keys()]:
+    while more := [
+        m for m in members.values() if m.id not in found and set(referenced_resources(m.depends_on)) & found.keys()
+    ]:
         found |= {member.id: member for member in more}
     return list(found.values())
 

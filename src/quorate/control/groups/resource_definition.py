@@ -39,34 +39,39 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import (
-    RESOURCE,
     RESOURCE_PROPERTIES,
-    fields_of,
-    find_common,
-    parse_common,
-    record_problems,
+    RESOURCE_SCHEMA,
+    find_common_property,
+    parse_common_properties,
+    to_record_fields,
+    validate_record_properties,
 )
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.model.resources.clones import instance_id
-from quorate.model.resources.dependency import Expression
-from quorate.model.resources.node_values import AT, general_values, property_of, values_on
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue, TakesEffect
-from quorate.model.resources.replicated_disks import REPLICATED_DISK
+from quorate.model.resources.dependency import DependencyExpression
+from quorate.model.resources.node_values import (
+    OVERRIDE_SEPARATOR,
+    effective_values,
+    override_property_name,
+    without_overrides,
+)
+from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyValue
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import (
     NEVER_MS,
-    Characteristic,
     Manifest,
     ResourceClass,
+    TypeCharacteristic,
     check_properties,
     parse_private_properties,
     secret_values,
 )
-from quorate.model.resources.subnets import reserved_as
-from quorate.model.resources.units import unit_of
+from quorate.model.resources.subnets import describe_reserved_address
+from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec
 from quorate.model.security.secret_mask import SecretMask
-from quorate.model.security.secret_rule import secret_parts
+from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.schema.resources import NewResource, ResourceChange
 
 _COMMON_NAMES: Final = tuple(d.name for d in RESOURCE_PROPERTIES)
@@ -98,18 +103,20 @@ def validate_with_type(
     secrets_left = current is not None and not current.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
         return []  # the type must not see invalid values, and cannot validate values without their secrets
-    differs = values != general_values(values)
+    differs = values != without_overrides(values)
     values = {one.name: values.get(one.name, one.default) for one in manifest.properties}
     found, place = types.violation(manifest.name, name, values), "properties" if values else "type"
     if found is None:
         return []
-    mask = SecretMask(part for value in secret_values(manifest, given).values() for part in secret_parts(value))
+    mask = SecretMask(part for value in secret_values(manifest, given).values() for part in substrings_to_mask(value))
     found = replace(found, reason=mask.mask(found.reason))
     if found.only_needs_proof:
-        return [warning("unit_requires_proof", where="type", unit=unit_of(manifest.name), reason=found.reason)]
+        return [
+            warning("unit_requires_proof", where="type", unit=unit_name_of_type(manifest.name), reason=found.reason)
+        ]
     if not found.everywhere or (differs and manifest.name.startswith("ocf")):  # values may differ per node
         return [warning("type_misses_something", where=place, type=manifest.name, reason=found.reason)]
-    if unit := unit_of(manifest.name):
+    if unit := unit_name_of_type(manifest.name):
         return [error("unit_refused", where="type", unit=unit, reason=found.reason)]
     if not manifest.name.startswith("ocf"):  # only an OCF agent can reject valid properties by mistake
         return [error("type_values_wrong", where=place, type=manifest.name, reason=found.reason)]
@@ -155,7 +162,7 @@ def create_resource(
     problems += _loss_problems(manifest, values.get("acceptable_loss", "none")) if manifest is not None else []
     problems += _unused_replica_setting_warnings(manifest, values) if manifest is not None and not faults else []
     owners = find_nodes(view, request.possible_owners, problems, "possible_owners")
-    expression: Expression = ()
+    expression: DependencyExpression = ()
     after: tuple[str, ...] = ()
     if group is not None:
         expression = resolve_dependency(view, request.depends_on, group.id, change_context.id, request.name, problems)
@@ -176,7 +183,7 @@ def create_resource(
         starts_after=after,
     )
     defaults = {name: value for name, value in type_defaults(manifest).items() if name not in values}
-    spec = with_type_requirements(replace(plain, **{**defaults, **fields_of(RESOURCE, values)}), manifest)
+    spec = with_type_requirements(replace(plain, **{**defaults, **to_record_fields(RESOURCE_SCHEMA, values)}), manifest)
     spec = with_secrets(spec, _non_empty(secret_values(manifest, request.properties)), change_context)
     problems += replicated_disk_problems(view, None, spec)
     if in_use := _in_use_problems(view, manifest, spec) + disk_conflict_problems(view, types, spec):
@@ -186,7 +193,7 @@ def create_resource(
     if has_errors(problems):
         raise Refused(problems)
     change = Transaction(
-        guards=(guard_group(view, group.id), guard(keys.SPEC_RESOURCE + spec.id, None)),
+        guards=(guard_group(view, group.id), unchanged_guard(keys.SPEC_RESOURCE + spec.id, None)),
         writes=(
             put(keys.SPEC_RESOURCE + spec.id, spec),
             put(keys.SPEC_GROUP + group.id, group),
@@ -194,8 +201,11 @@ def create_resource(
         result=ChangeResult(id=spec.id, name=view.resource_name(spec), warnings=tuple(problems)),
     )
     if registered := view.registered_types.get(spec.type):  # prevents a concurrent removal or replacement of the type
-        key = keys.SPEC_TYPE + spec.type
-        guards, writes = (*change.guards, guard(key, registered)), (*change.writes, put(key, registered.record))
+        key = keys.SPEC_RESOURCE_TYPE + spec.type
+        guards, writes = (
+            (*change.guards, unchanged_guard(key, registered)),
+            (*change.writes, put(key, registered.record)),
+        )
         change = replace(change, guards=guards, writes=writes)
     return with_audit(change, change_context, "create", "resource")
 
@@ -256,7 +266,7 @@ def change_resource(
         problems += _owner_removed_problems(view, spec, owners)
     if has_errors(problems):
         raise Refused(problems)
-    fields = fields_of(RESOURCE, values)
+    fields = to_record_fields(RESOURCE_SCHEMA, values)
     if manifest is not None:
         fields["required_proof"], fields["can_be_suspended"] = manifest.required_proof, manifest.can_be_suspended
         fields["tries_values"], fields["can_have_copies"] = manifest.tries_values, manifest.allows_copies(properties)
@@ -293,7 +303,7 @@ def _port_conflicts(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -
         found = (manifest.find(name) for name in ("port", "listen_addresses"))
         return [one.properties.get(known.name, known.default) for known in found if known is not None]
 
-    if not manifest.is_replicated or manifest.find("port") is None or manifest.name == REPLICATED_DISK:
+    if not manifest.is_replicated or manifest.find("port") is None or manifest.name == REPLICATED_DISK_TYPE:
         return []
     return [
         error("database_port_in_use", where="properties.port", resource=view.full_name(other), port=place(spec)[0])
@@ -330,7 +340,10 @@ def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec)
         value, where = str(spec.properties.get(one.name) or ""), f"properties.{one.name}"
         if one.form is not PropertyForm.IP_ADDRESS or not value:
             continue
-        uses = (reserved_as(value, subnet) for subnet in (*([f"{value}/{length}"] if length else ()), *subnets))
+        uses = (
+            describe_reserved_address(value, subnet)
+            for subnet in (*([f"{value}/{length}"] if length else ()), *subnets)
+        )
         if (node := owners.get(ip_address(value))) is not None:
             found.append(error("address_of_node", where=where, address=value, node=node.name))
         elif use := next(filter(None, uses), ""):
@@ -370,14 +383,14 @@ def _shared_value_problems(
 
 def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:
     """Warn that nodes that are down could start the new resource's systemd unit at their next boot."""
-    unit, up = unit_of(type_name), view.authority.up()
+    unit, up = unit_name_of_type(type_name), view.authority.up()
     absent = ", ".join(sorted(known.record.name for node, known in view.nodes.items() if node not in up))
     return [warning("unit_on_absent_nodes", where="type", unit=unit, nodes=absent)] if unit and absent else []
 
 
 def _canonical(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return the properties under their canonical names, without secrets and without None (meaning the default)."""
-    named = ((key, manifest.find(property_of(key))) for key, value in given.items() if value is not None)
+    named = ((key, manifest.find(override_property_name(key))) for key, value in given.items() if value is not None)
     return {manifest.key_of(key): given[key] for key, found in named if found is not None and not found.secret}
 
 
@@ -392,7 +405,9 @@ def merged_properties(
     merged = dict(current)
     for name, value in given.items():
         key = manifest.key_of(name)  # an unknown name is kept and reported later
-        if value is None and (manifest.find(property_of(name)) is not None or (AT in key and key in current)):
+        if value is None and (
+            manifest.find(override_property_name(name)) is not None or (OVERRIDE_SEPARATOR in key and key in current)
+        ):
             merged.pop(key, None)
         else:
             merged[key] = value
@@ -420,9 +435,13 @@ def _read_common(
 
     Null requests the default. For a poll interval, so does a number with all bits set.
     """
-    values, problems = parse_common(RESOURCE, given, "common")
+    values, problems = parse_common_properties(RESOURCE_SCHEMA, given, "common")
     defaults = type_defaults(manifest) if manifest else {}
-    reset = {d.name for name, value in given.items() if value is None and (d := find_common(RESOURCE_PROPERTIES, name))}
+    reset = {
+        d.name
+        for name, value in given.items()
+        if value is None and (d := find_common_property(RESOURCE_PROPERTIES, name))
+    }
     for name, value in defaults.items():
         if name in reset or (name.endswith("_poll_interval_ms") and values.get(name) == NEVER_MS):
             values[name] = value
@@ -434,7 +453,7 @@ def validate_resource_spec(spec: ResourceSpec, manifest: Manifest | None) -> lis
 
     Without a manifest, only the rules that hold for all resource types are checked.
     """
-    problems = name_problems(spec.name, "name") + record_problems(RESOURCE, spec, RESOURCE_PROPERTIES)
+    problems = name_problems(spec.name, "name") + validate_record_properties(RESOURCE_SCHEMA, spec, RESOURCE_PROPERTIES)
     if manifest is not None:
         problems += check_properties(manifest, spec.properties, encrypted=spec.secrets)
         problems += plaintext_secret_problems(manifest, spec, spec.name)
@@ -446,12 +465,12 @@ def validate_resource_spec(spec: ResourceSpec, manifest: Manifest | None) -> lis
 
 def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSpec:
     """Return the resource spec with the read-only fields from its type's manifest, such as `required_proof`."""
-    every = manifest.has(Characteristic.DELETE_REQUIRES_ALL_NODES)
+    every = manifest.has(TypeCharacteristic.DELETE_REQUIRES_ALL_NODES)
     return replace(
         spec,
         required_proof=manifest.required_proof,
         can_be_suspended=manifest.can_be_suspended,
-        can_have_copies=manifest.allows_copies(spec.properties),
+        can_be_cloned=manifest.allows_copies(spec.properties),
         tries_values=manifest.tries_values,
         delete_requires_all_nodes=every,
         is_replicated=manifest.is_replicated,
@@ -505,11 +524,11 @@ def _delayed_change_warnings(
     """Warn about changed properties that take effect only at the resource's next start."""
     assignment = assignment_of(view, after.group)
     owner = str(assignment.owner) if assignment is not None else ""
-    old, new = values_on(before.properties, owner), values_on(after.properties, owner)
+    old, new = effective_values(before.properties, owner), effective_values(after.properties, owner)
     waiting = [
         definition.name
         for definition in manifest.properties
-        if definition.takes_effect is TakesEffect.NEXT_ONLINE
+        if definition.takes_effect is ApplyTime.NEXT_ONLINE
         and (old.get(definition.name), before.secrets.get(definition.name))
         != (new.get(definition.name), after.secrets.get(definition.name))
     ]

@@ -19,8 +19,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
-from quorate.model.resources.workload import GroupIntent, ResourceSpec, ResourceState, shown_state
-from quorate.model.text.formatting import readable
+from quorate.model.resources.workload import GroupIntent, ResourceSpec, ResourceState, display_state
+from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.groups import MaintenanceRequest
 
 
@@ -77,7 +77,7 @@ def resource_state_problems(view: ClusterView, spec: ResourceSpec, states: froze
             "resource_not_online",
             where="resource",
             resource=view.resource_name(spec),
-            state=readable(shown_state(state)),
+            state=humanize_identifier(display_state(state)),
         )
     ]
 

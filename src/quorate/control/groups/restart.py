@@ -26,7 +26,13 @@ from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Refused, has_errors
-from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupSpec, ResourceSpec, should_be_online
+from quorate.model.resources.workload import (
+    STOPPED_STATES,
+    FailResourceRequest,
+    GroupSpec,
+    ResourceSpec,
+    should_be_online,
+)
 
 
 def restart_group(
@@ -78,7 +84,7 @@ def _restart(
     if assignment is None or has_errors(problems):
         raise Refused(problems)
     own = change_context.audit_id
-    request = FailRequest(id=own, number=assignment.number, author=change_context.author, is_restart=True)
+    request = FailResourceRequest(id=own, number=assignment.number, author=change_context.author, is_restart=True)
     wanted = replace(
         intent,
         fail={**intent.fail, **{one.id: request for one in running}},

@@ -8,13 +8,13 @@ from quorate.control.groups.resource_definition import merged_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, error, has_errors, warning
-from quorate.model.resources.node_check import VALUES_WORK, PreflightResult
+from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, PreflightResult
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import (
     Manifest,
     check_properties,
-    complete_properties,
     parse_private_properties,
+    resolve_properties,
 )
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import join_names
@@ -33,7 +33,7 @@ def properties_for_preflight(
     values = {name: value for name, value in merged.items() if name not in secrets}
     if (current is not None and values == previous) or has_errors(check_properties(manifest, values)):
         return None
-    return complete_properties(manifest, values)
+    return resolve_properties(manifest, values)
 
 
 def preflight_problems(
@@ -47,7 +47,7 @@ def preflight_problems(
     nodes_by_reason = dict[str, list[str]]()
     for node, response in responses.items():
         for check in response.checks if response is not None else ():
-            if check.code == VALUES_WORK and not check.passed:
+            if check.code == VALID_PROPERTIES_CHECK_CODE and not check.passed:
                 nodes_by_reason.setdefault(check.reason, []).append(node_name(view, node))
     name, override = manifest.display_name, "--ignore-agent"
     problems = [

@@ -18,8 +18,8 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.records import Guard, Write, guard
-from quorate.model.resources.clones import instance_node, stored_id
+from quorate.model.records import Guard, Write, unchanged_guard
+from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_CAPACITY_GUARD_GROUPS: Final = 400
@@ -41,7 +41,7 @@ def change_resource_spec(
     """
     group, key = view.groups[changed.group].record, keys.SPEC_RESOURCE + changed.id
     return Transaction(
-        guards=(guard_group(view, group.id), guard(key, view.resources[changed.id])),
+        guards=(guard_group(view, group.id), unchanged_guard(key, view.resources[changed.id])),
         writes=(put(key, changed), put(keys.SPEC_GROUP + group.id, group), *writes),
         result=ChangeResult(id=changed.id, name=view.resource_name(changed), warnings=warnings),
     )
@@ -66,7 +66,7 @@ def change_group_intent(
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
     other_guards = _placement_guards(view, view.groups[group].record) if verb == "online" else ()
     if instance_node(group):  # only these requests can be about a single instance
-        stored = view.intent(stored_id(group))
+        stored = view.intent(strip_instance_suffix(group))
         others = {
             own: one for own, one in stored.resource_maintenance.items() if instance_node(own) != instance_node(group)
         }
@@ -78,7 +78,7 @@ def change_group_intent(
         )
     change = Transaction(
         guards=(guard_group(view, group), guard_intent(view, group), *other_guards),
-        writes=(put(keys.INTENT_GROUP + stored_id(group), intent),),
+        writes=(put(keys.INTENT_GROUP + strip_instance_suffix(group), intent),),
         result=ChangeResult(id=about.id, name=name, operation=operation, left=left),
     )
     return with_audit(change, change_context, verb, kind, detail)
@@ -108,7 +108,7 @@ def change_node_intent(
 def guard_node_intent(view: ClusterView, node: int) -> Guard:
     """Return a transaction guard that fails if the node's intent (its desired-state record) has changed."""
     known = view.node_intents.get(node)
-    return guard(f"{keys.INTENT_NODE}{node}", known)
+    return unchanged_guard(f"{keys.INTENT_NODE}{node}", known)
 
 
 def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
@@ -117,18 +117,18 @@ def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
     if not (spec.demand or spec.anti_affinity_class_names):
         return ()
     if known is None:
-        return (guard(keys.ASSIGNMENT + spec.id, None),)
+        return (unchanged_guard(keys.ASSIGNMENT + spec.id, None),)
     placement_state = PlacementState(view)
     others = incompatible_groups(placement_state, spec)
     if spec.demand:
         others += [g for g in _groups_on(view, known.record.owner) if view.groups[g].record.demand][
             :MAX_CAPACITY_GUARD_GROUPS
         ]
-    found = [guard(keys.ASSIGNMENT + spec.id, known)]
+    found = [unchanged_guard(keys.ASSIGNMENT + spec.id, known)]
     for other in dict.fromkeys(one for one in others if one != spec.id):
         assignment, intent = view.assignments.get(other), view.intents.get(other)
-        found.append(guard(keys.ASSIGNMENT + other, assignment))
-        found.append(guard(keys.INTENT_GROUP + stored_id(other), intent))
+        found.append(unchanged_guard(keys.ASSIGNMENT + other, assignment))
+        found.append(unchanged_guard(keys.INTENT_GROUP + strip_instance_suffix(other), intent))
     return tuple(found)
 
 

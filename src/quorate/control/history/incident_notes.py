@@ -11,7 +11,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.monitoring.incident import IncidentNote
 from quorate.model.problems import Refused, error
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.schema.incidents import NewNote
 
 MAX_NOTE_LENGTH: Final = 2000
@@ -37,7 +37,7 @@ def add_note(
     note = IncidentNote(at=change_context.at, author=change_context.author, text=text)
     key = keys.INCIDENT + found.id
     change = Transaction(
-        (guard(key, view.incidents.get(found.id)),),
+        (unchanged_guard(key, view.incidents.get(found.id)),),
         (put(key, replace(found, notes=(*found.notes, note))),),
         done,
     )

@@ -25,16 +25,16 @@ from quorate.model import keys
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.history.changes import (
-    Difference,
-    Edit,
-    HistoryFloor,
+    ChangeValues,
+    ConfigurationDiff,
+    HistoryPrunePoint,
+    JsonObject,
+    KeyEdit,
     MovedGroupView,
     PastChangeView,
-    PastValues,
-    Plain,
-    unpack,
+    unpack_edits,
 )
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.records import StoreSnapshot
 from quorate.schema.history import PastChange, PastChanges
 
@@ -47,7 +47,7 @@ class RecordedChange(LocalValue):
     id: str
     revision: int
     record: AuditRecord
-    edits: tuple[Edit, ...] = ()
+    edits: tuple[KeyEdit, ...] = ()
     left_out: int = 0
 
 
@@ -57,7 +57,7 @@ class ChangeHistory(LocalValue):
     revision: int
     floor: int
     changes: tuple[RecordedChange, ...]
-    current_specs: dict[str, Plain]
+    current_specs: dict[str, JsonObject]
 
     def find(self, id_or_revision: str) -> RecordedChange:
         """Return the change with this id or revision. Raises Refused if there is no such change."""
@@ -67,9 +67,9 @@ class ChangeHistory(LocalValue):
                 return change
         if revision is not None and revision <= self.floor:
             raise Refused([_history_truncated_error(revision, self.floor)])
-        raise Refused([error("change_unknown", where="change", change=quoted(id_or_revision))])
+        raise Refused([error("change_unknown", where="change", change=quote_name(id_or_revision))])
 
-    def specs_at(self, revision: int) -> dict[str, Plain]:
+    def specs_at(self, revision: int) -> dict[str, JsonObject]:
         """Return the specs as they were at an earlier store revision."""
         state = dict(self.current_specs)
         for change in self.changes:
@@ -89,7 +89,7 @@ async def read_history(context: Context) -> ChangeHistory:
     Raises TemporarilyRefused if the store cannot be read, and Refused if a record is corrupt.
     """
     snapshot = await read_store(
-        context, (keys.HISTORY_FLOOR,), ("spec/", keys.AUDIT, keys.PAST), HISTORY_READ_TIMEOUT_S
+        context, (keys.HISTORY_PRUNE_POINT,), ("spec/", keys.AUDIT, keys.CHANGE_VALUES), HISTORY_READ_TIMEOUT_S
     )
     try:
         return _build_history(snapshot)
@@ -98,22 +98,22 @@ async def read_history(context: Context) -> ChangeHistory:
 
 
 def _build_history(snapshot: StoreSnapshot) -> ChangeHistory:
-    changes, values, now, floor = list[RecordedChange](), dict[str, PastValues](), dict[str, Plain](), 0
+    changes, values, now, floor = list[RecordedChange](), dict[str, ChangeValues](), dict[str, JsonObject](), 0
     for item in snapshot.items:
-        if item.key.startswith(keys.PAST):
-            values[item.key.removeprefix(keys.PAST)] = decode(item.value, PastValues, item.key)
+        if item.key.startswith(keys.CHANGE_VALUES):
+            values[item.key.removeprefix(keys.CHANGE_VALUES)] = decode(item.value, ChangeValues, item.key)
     for item in snapshot.items:
         if item.key.startswith(keys.AUDIT):
             own = item.key.removeprefix(keys.AUDIT)
-            kept = values.get(own, PastValues())
+            kept = values.get(own, ChangeValues())
             try:
                 record = decode(item.value, AuditRecord, item.key)
             except CorruptData:
                 record = AuditRecord(at="", author="", verb="damaged", kind="record", object_id=own)
-            edits = unpack(kept, keys.PAST + own)
+            edits = unpack_edits(kept, keys.CHANGE_VALUES + own)
             changes.append(RecordedChange(own, item.mod_revision, record, edits, kept.left_out))
-        elif item.key == keys.HISTORY_FLOOR:
-            floor = decode(item.value, HistoryFloor, item.key).revision
+        elif item.key == keys.HISTORY_PRUNE_POINT:
+            floor = decode(item.value, HistoryPrunePoint, item.key).revision
         elif (found := spec_class_of(item.key)) is not None:
             now[item.key] = spec_to_dict(decode(item.value, found[1], item.key))
     changes.sort(key=lambda change: change.revision, reverse=True)
@@ -143,7 +143,7 @@ def to_past_change_view(view: ClusterView, change: RecordedChange) -> PastChange
         moved_groups=tuple(
             MovedGroupView(
                 group=group.name,
-                former=node_name(view, group.former),
+                previous_owner=node_name(view, group.previous_owner),
                 owner=node_name(view, group.owner),
                 outcome=group.outcome,
                 why=group.why,
@@ -155,7 +155,7 @@ def to_past_change_view(view: ClusterView, change: RecordedChange) -> PastChange
     )
 
 
-async def diff_revisions(context: Context, since: str, until: str, about: str) -> Difference:
+async def diff_revisions(context: Context, since: str, until: str, about: str) -> ConfigurationDiff:
     """Return how the cluster configuration differs between two store revisions.
 
     Each revision is given as a number or as the id of a change. An empty `until` means now. `about` selects one object
@@ -180,7 +180,7 @@ async def diff_revisions(context: Context, since: str, until: str, about: str) -
         for change in history.changes
         if change.left_out and first < change.revision
     )
-    return Difference(since=first, until=last, objects=tuple(found), incomplete=gaps)
+    return ConfigurationDiff(since=first, until=last, objects=tuple(found), incomplete=gaps)
 
 
 def _resolve_revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
@@ -261,5 +261,5 @@ def _revision_of(snapshot: StoreSnapshot, id_or_revision: str) -> int:
     key = keys.AUDIT + id_or_revision.upper()
     found = next((item.mod_revision for item in snapshot.items if item.key == key), revision)
     if found is None:
-        raise Refused([error("change_unknown", where="after", change=quoted(id_or_revision))])
+        raise Refused([error("change_unknown", where="after", change=quote_name(id_or_revision))])
     return found

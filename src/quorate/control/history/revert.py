@@ -28,9 +28,9 @@ from quorate.control.history.past_changes import ChangeHistory, RecordedChange, 
 from quorate.control.history.revert_steps import RevertTarget, revert_commands
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.history.changes import Edit, Plain
+from quorate.model.history.changes import JsonObject, KeyEdit
 from quorate.model.problems import Problem, Refused, Severity, error, warning
-from quorate.model.text.formatting import readable
+from quorate.model.text.formatting import humanize_identifier
 
 
 async def revert_change(
@@ -63,7 +63,7 @@ def build_revert(
         if past.left_out:
             raise Refused([error("change_not_kept", where="change", revision=past.revision)])
         raise Refused([error("nothing_to_revert", where="change", revision=past.revision)])
-    problems, wanted = list[Problem](), dict[str, Plain | None]()
+    problems, wanted = list[Problem](), dict[str, JsonObject | None]()
     for edit in past.edits:
         wanted[edit.key] = _reverted_object(view, history, past, edit, problems, force=force)
     stopping = [problem for problem in problems if problem.severity is Severity.ERROR]
@@ -108,8 +108,14 @@ def _apply_step(
 
 
 def _reverted_object(
-    view: ClusterView, history: ChangeHistory, past: RecordedChange, edit: Edit, problems: list[Problem], *, force: bool
-) -> Plain | None:
+    view: ClusterView,
+    history: ChangeHistory,
+    past: RecordedChange,
+    edit: KeyEdit,
+    problems: list[Problem],
+    *,
+    force: bool,
+) -> JsonObject | None:
     """Return the current object with one past edit undone. Add a problem if that would lose a later change."""
     now, kind, name = cached_spec_dict(view, edit.key), _kind(edit.key), spec_name(edit.key, edit.before, edit.after)
     if edit.before is not None and now is None and edit.after is not None:
@@ -140,7 +146,7 @@ def _reverted_object(
     return _with_edit_undone(edit, now) if merges else edit.before
 
 
-def _with_edit_undone(edit: Edit, now: Plain) -> Plain:
+def _with_edit_undone(edit: KeyEdit, now: JsonObject) -> JsonObject:
     before, after, made = edit.before or {}, edit.after or {}, dict(now)
     for field in dict.fromkeys((*before, *after)):
         old, new = before.get(field), after.get(field)
@@ -163,7 +169,7 @@ def _with_edit_undone(edit: Edit, now: Plain) -> Plain:
     return made
 
 
-def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -> list[Problem]:
+def _not_restored_problems(view: ClusterView, wanted: dict[str, JsonObject | None]) -> list[Problem]:
     found = []
     for key, value in wanted.items():
         now = cached_spec_dict(view, key)
@@ -180,7 +186,7 @@ def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -
 
 
 def _kind(key: str) -> str:
-    return readable((spec_class_of(key) or ("object",))[0])
+    return humanize_identifier((spec_class_of(key) or ("object",))[0])
 
 
 def _later_changes(history: ChangeHistory, past: RecordedChange, key: str) -> str:

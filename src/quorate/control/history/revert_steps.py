@@ -39,17 +39,17 @@ from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import (
     CLUSTER_PROPERTIES,
     GROUP_PROPERTIES,
+    GROUP_SET_SCHEMA,
     NETWORK_PROPERTIES,
     NODE_PROPERTIES,
     RESOURCE_PROPERTIES,
-    SET,
-    values_of,
+    to_property_values,
 )
-from quorate.model.history.changes import Plain
+from quorate.model.history.changes import JsonObject
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.resources.dependency import Expression, format_dependency, providers
+from quorate.model.resources.dependency import DependencyExpression, format_dependency, referenced_resources
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
@@ -75,7 +75,7 @@ class RevertTarget(LocalValue):
     """
 
     view: ClusterView
-    wanted: dict[str, Plain | None]
+    wanted: dict[str, JsonObject | None]
 
 
 def revert_commands(target: RevertTarget) -> Iterator[RevertCommand]:
@@ -125,7 +125,7 @@ def _in_dependency_order(found: list[str], record: Callable[[str], Value]) -> li
 
 
 def _needed(spec: ResourceSpec) -> set[str]:
-    return {*providers(spec.depends_on), *spec.starts_after}
+    return {*referenced_resources(spec.depends_on), *spec.starts_after}
 
 
 def _delete_object(view: ClusterView, key: str) -> Iterator[RevertCommand]:
@@ -154,7 +154,7 @@ def _recreate_object(target: RevertTarget, record: Value) -> Iterator[RevertComm
             new = NewGroup(
                 name=record.name,
                 preferred_owners=_nodes(target.view, record.preferred_owners),
-                properties=values_of(record, GROUP_PROPERTIES),
+                properties=to_property_values(record, GROUP_PROPERTIES),
             )
             yield _bind_command(groups.create_group, new, new_id=record.id)
             if record.depends_on:
@@ -192,7 +192,7 @@ def _resource(target: RevertTarget, view: ClusterView, record: ResourceSpec) -> 
         group=record.group,
         type=record.type,
         properties=record.properties,
-        common=values_of(record, RESOURCE_PROPERTIES),
+        common=to_property_values(record, RESOURCE_PROPERTIES),
         depends_on=_expression(target, view, record.depends_on),
         possible_owners=_nodes(view, record.possible_owners),
         starts_after=record.starts_after,
@@ -320,11 +320,11 @@ def _set_request(view: ClusterView, wanted: GroupSetSpec) -> GroupSetRequest:
         name=wanted.name,
         groups=wanted.groups,
         depends_on=_group_expression(view, wanted.depends_on),
-        **values_of(wanted, SET.settable),  # type: ignore[arg-type]
+        **to_property_values(wanted, GROUP_SET_SCHEMA.settable),  # type: ignore[arg-type]
     )
 
 
-def _group_expression(view: ClusterView, expression: Expression) -> str:
+def _group_expression(view: ClusterView, expression: DependencyExpression) -> str:
     return format_dependency(expression, lambda own: group_sets.group_or_set_name(view, own))
 
 
@@ -375,8 +375,8 @@ def _resource_change(
 
 
 def _differing(now: Value, wanted: Value, definitions: tuple[PropertyDefinition, ...]) -> dict[str, PropertyValue]:
-    current = values_of(now, definitions)
-    return {name: value for name, value in values_of(wanted, definitions).items() if current[name] != value}
+    current = to_property_values(now, definitions)
+    return {name: value for name, value in to_property_values(wanted, definitions).items() if current[name] != value}
 
 
 def _differing_entries(now: dict[str, V], wanted: dict[str, V]) -> dict[str, V | None]:
@@ -389,7 +389,7 @@ def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
     return tuple(node_name(view, node) if node in view.nodes else str(node) for node in numbers)
 
 
-def _expression(target: RevertTarget, view: ClusterView, expression: Expression) -> str:
+def _expression(target: RevertTarget, view: ClusterView, expression: DependencyExpression) -> str:
     """Format a dependency expression with current resource names, or the recorded names of deleted resources."""
 
     def name(own: str) -> str:

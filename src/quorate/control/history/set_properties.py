@@ -22,9 +22,9 @@ from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.nodes import properties as node_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.common_properties import RESOURCE, find_common
-from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error
-from quorate.model.resources.node_values import property_of
+from quorate.model.common_properties import RESOURCE_SCHEMA, find_common_property
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error
+from quorate.model.resources.node_values import override_property_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
@@ -62,7 +62,7 @@ def resource_property_changes(
     found = list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]()
     unknown = list[Problem]()
     for one in request.objects:
-        if len(unknown) >= MAX_PROBLEMS:  # the request will be refused
+        if len(unknown) >= MAX_REPORTED_PROBLEMS:  # the request will be refused
             break
         spec = find_resource(view, one.name, unknown) if one.kind == "resource" else None
         if spec is not None and (given := _split_resource_properties(view, one, types).properties):
@@ -88,7 +88,7 @@ def set_properties(
         problems.append(error("no_object_given", where="objects"))
     combined, refusals = TransactionBuilder(view), 0
     for one in request.objects:
-        if refusals >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
+        if refusals >= MAX_REPORTED_PROBLEMS:  # each unknown name costs a search for a similar one
             problems.append(error("more_problems", more="perhaps more problems"))
             break
         try:
@@ -134,8 +134,8 @@ def _split_resource_properties(view: ClusterView, one: ObjectPropertiesRequest, 
     manifest = _manifest(view, one, types)
 
     def private(name: str) -> bool:
-        common = find_common(RESOURCE.settable, name) is not None
-        return manifest is not None and manifest.find(property_of(name)) is not None and not common
+        common = find_common_property(RESOURCE_SCHEMA.settable, name) is not None
+        return manifest is not None and manifest.find(override_property_name(name)) is not None and not common
 
     return ResourceChange(
         properties={name: value for name, value in one.properties.items() if private(name)},

@@ -18,10 +18,10 @@ from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.membership import Attestation, MemberRecord
+from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.problems import Problem, Refused, error, quoted
-from quorate.model.records import guard
+from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.records import unchanged_guard
 from quorate.schema.nodes import ConfirmOffRequest
 
 
@@ -41,11 +41,11 @@ def confirm_node_off(
         return no_change(replace(done, changed=False))  # nothing waits for this confirmation
     problems: list[Problem] = []
     if request.name.casefold() != node.name.casefold():
-        problems.append(error("name_differs", where="name", given=quoted(request.name), node=node.name))
+        problems.append(error("name_differs", where="name", given=quote_name(request.name), node=node.name))
     problems += _alive_problems(view, node, record, reachable)
     if problems:
         raise Refused(problems)
-    attestation = Attestation(
+    attestation = PowerOffAttestation(
         kind="confirmed", by=change_context.author, at=change_context.at, reason=change_context.reason
     )
     if record.state == "down":  # the node's lease expired, but groups require a stronger proof
@@ -56,7 +56,9 @@ def confirm_node_off(
     else:
         wanted = replace(record, suspicion=replace(record.suspicion, attestation=attestation))
         detail = f"incarnation {record.incarnation}, suspicion {record.suspicion.id}"
-    change = Transaction((guard(keys.member(node.node), member),), (put(keys.member(node.node), wanted),), done)
+    change = Transaction(
+        (unchanged_guard(keys.member_key(node.node), member),), (put(keys.member_key(node.node), wanted),), done
+    )
     return with_audit(change, change_context, "confirm-off", "node", detail)
 
 

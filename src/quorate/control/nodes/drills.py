@@ -20,9 +20,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.drills import ACTIVE, Drill
-from quorate.model.problems import Problem, Refused, Severity, error, quoted
-from quorate.model.records import Put, Write, guard
+from quorate.model.cluster.drills import ACTIVE_DRILL_STATES, Drill
+from quorate.model.problems import Problem, Refused, Severity, error, quote_name
+from quorate.model.records import Put, Write, unchanged_guard
 from quorate.schema.drills import DrilledGroupView, DrillList, DrillView, NewDrill
 from quorate.schema.nodes import DrainRequest
 
@@ -53,7 +53,7 @@ def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeCont
         raise Refused([error("drill_under_way", where="drill", id=other.id)])
     key = keys.DRILL + drill.id
     done = ChangeResult(id=drill.id, name=request.target)
-    change = Transaction((guard(key, None),), (put(key, drill),), done)
+    change = Transaction((unchanged_guard(key, None),), (put(key, drill),), done)
     return with_audit(change, change_context, f"drill-{drill.kind}", "resource" if drill.resource else "node")
 
 
@@ -81,11 +81,11 @@ def preview_drill(
 def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop a running failover drill, and undo its effects."""
     known = view.drills.get(name)
-    if known is None or known.record.state not in ACTIVE:
-        raise Refused([error("drill_not_active", where="drill", id=quoted(name))])
+    if known is None or known.record.state not in ACTIVE_DRILL_STATES:
+        raise Refused([error("drill_not_active", where="drill", id=quote_name(name))])
     key = keys.DRILL + name
     change = Transaction(
-        (guard(key, known),), (put(key, replace(known.record, stop=True)),), ChangeResult(id=name, name=name)
+        (unchanged_guard(key, known),), (put(key, replace(known.record, stop=True)),), ChangeResult(id=name, name=name)
     )
     return with_audit(change, change_context, "stop", "drill")
 
@@ -95,7 +95,7 @@ def until_drill_ended(drill_id: str) -> WaitCondition:
 
     def check(view: ClusterView) -> WaitOutcome:
         known = view.drills.get(drill_id)
-        if known is None or known.record.state in ACTIVE:
+        if known is None or known.record.state in ACTIVE_DRILL_STATES:
             return "pending"
         return "done" if known.record.state == "succeeded" else "failed"
 
@@ -121,5 +121,5 @@ def _view(view: ClusterView, drill: Drill) -> DrillView:
         at=format_rfc3339(drill.requested_s),
         duration_s=round(drill.ended_s - drill.began_s, 3) if drill.ended_s and drill.began_s else 0.0,
         sentence=describe_drill_outcome(drill),
-        groups=tuple(DrilledGroupView(group=one.name, away_ms=one.away_ms) for one in drill.groups),
+        groups=tuple(DrilledGroupView(group=one.name, away_ms=one.downtime_ms) for one in drill.groups),
     )

@@ -19,9 +19,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.nodes import Eviction, NodeSpec
+from quorate.model.cluster.nodes import EvictionRequest, NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.schema.nodes import EvictRequest
 
 
@@ -44,10 +44,10 @@ def evict_node(
         problems += _unmovable_group_problems(view, node, force=request.force)
     if has_errors(problems):
         raise Refused(problems)
-    if view.cluster_certificate is not None and view.cluster_certificate.record.from_site:
+    if view.cluster_certificate is not None and view.cluster_certificate.record.is_custom:
         problems.append(warning("site_certificate_known", where="certificate"))
     problems += blocked_unit_warnings(view, node.name)
-    eviction = Eviction(
+    eviction = EvictionRequest(
         id=known.id if known is not None else change_context.audit_id,
         author=change_context.author,
         reason=change_context.reason,
@@ -62,7 +62,7 @@ def evict_node(
         operation=eviction.id,
         detail="forced" if request.force else "",
         warnings=tuple(problems),
-        guards=(guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),),
+        guards=(unchanged_guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),),
     )
 
 

@@ -25,9 +25,9 @@ from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.cluster.enrolment import EnrolmentRequest, TokenRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.records import Guard, KeyValue, Put, Unchanged, guard
+from quorate.model.records import Guard, KeyUnchanged, KeyValue, Put, unchanged_guard
 from quorate.wire.join_token import SECRET_BYTES, secret_hash
 
 MAX_NODES: Final = 64
@@ -102,10 +102,10 @@ def enroll_node(
     )
     change = _enrollment(view, cluster.record, cluster.revision, token, record, node, key_hash or "", change_context)
     for network in added_networks:
-        key, name_key = keys.SPEC_NETWORK + network.id, keys.name("network", network.name)
+        key, name_key = keys.SPEC_NETWORK + network.id, keys.name_index_key("network", network.name)
         change = replace(
             change,
-            guards=(*change.guards, guard(key, None), guard(name_key, None)),
+            guards=(*change.guards, unchanged_guard(key, None), unchanged_guard(name_key, None)),
             writes=(*change.writes, put(key, network), Put(name_key, network.id.encode())),
         )
     return replace(change, guards=(*change.guards, *author))
@@ -139,7 +139,7 @@ def validate_join_request(
 ) -> list[Problem]:
     """Return the problems that prevent a machine from joining now. Its token and CSR are checked elsewhere."""
     problems = _recent_eviction_problems(view, cluster, at_s)
-    offered = Software(version=request.version, release=request.release, lowest_release=request.lowest_release)
+    offered = SoftwareInfo(version=request.version, release=request.release, lowest_release=request.lowest_release)
     why = incompatibility_reason(view, cluster.next_node, offered)
     if why:
         steps = version_mismatch_remedy(view, request.name)
@@ -185,13 +185,13 @@ def _enrollment(
 ) -> Transaction[JoinResult]:
     used = replace(record, used_by=key_hash, used_at=change_context.at, node=node.node)
     updated_cluster = replace(cluster, next_node=node.node + 1)
-    node_key, name_key = f"{keys.SPEC_NODE}{node.node}", keys.name("node", node.name)
+    node_key, name_key = f"{keys.SPEC_NODE}{node.node}", keys.name_index_key("node", node.name)
     change = Transaction(
         guards=(
-            Unchanged(token.key, token.mod_revision),
-            Unchanged(keys.SPEC_CLUSTER, cluster_revision),  # machines join one by one, so addresses stay unique
-            guard(node_key, None),
-            guard(name_key, None),
+            KeyUnchanged(token.key, token.mod_revision),
+            KeyUnchanged(keys.SPEC_CLUSTER, cluster_revision),  # machines join one by one, so addresses stay unique
+            unchanged_guard(node_key, None),
+            unchanged_guard(name_key, None),
         ),
         writes=(
             Put(token.key, encode(used)),
@@ -227,7 +227,7 @@ def _recent_eviction_problems(view: ClusterView, cluster: ClusterSpec, at_s: flo
         return []
     return [
         error(
-            "add_evict_delay",  # the client knows this code as ADD_EVICT_DELAY
+            "add_evict_delay",  # the client knows this code as JOIN_AFTER_EVICTION_CODE
             where="cluster.add_evict_delay_s",
             node=last.name,
             at=last.at,

@@ -19,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.problems import Problem, error, quoted
+from quorate.model.problems import Problem, error, quote_name
 
 
 def with_detected_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
@@ -54,7 +54,7 @@ def network_problems(view: ClusterView, cluster: ClusterSpec, networks: dict[str
             interface = ipaddress.ip_interface(given)
         except ValueError:
             example = f"{ipaddress.ip_network(prefix)[2]}/{length}"
-            problems.append(error("network_address_form", where=where, address=quoted(given), example=example))
+            problems.append(error("network_address_form", where=where, address=quote_name(given), example=example))
             continue
         if "/" not in given and interface.ip in ipaddress.ip_network(prefix):
             problems.append(error("network_address_form", where=where, address=given, example=f"{given}/{length}"))
@@ -67,7 +67,7 @@ def network_problems(view: ClusterView, cluster: ClusterSpec, networks: dict[str
             problems += _new_problems(view, network, new_addresses[network], prefixes)
             continue
         known = ", ".join(f"{name} ({prefix})" for name, prefix in prefixes.items())
-        problems.append(error("network_unknown", where=f"network.{network}", network=quoted(network), known=known))
+        problems.append(error("network_unknown", where=f"network.{network}", network=quote_name(network), known=known))
     return problems
 
 

@@ -20,8 +20,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, replace
 from quorate.model.cluster.enrolment import TokenRecord
-from quorate.model.problems import Refused, error, quoted
-from quorate.model.records import KeyValue, Unchanged, guard
+from quorate.model.problems import Refused, error, quote_name
+from quorate.model.records import KeyUnchanged, KeyValue, unchanged_guard
 from quorate.schema.tokens import NewToken, TokenList, TokenRequest, TokenState, TokenView
 from quorate.wire.join_token import JoinToken, encode_token, secret_hash
 
@@ -60,7 +60,9 @@ def create_token(
     token_id = secret_hash(secret)[:TOKEN_ID_LENGTH]
     expires_at = format_rfc3339(expires_s, "milliseconds")
     change = Transaction(
-        (guard(key, None),), (put(key, record),), NewToken(token=token_text, expires_at=expires_at, id=token_id)
+        (unchanged_guard(key, None),),
+        (put(key, record),),
+        NewToken(token=token_text, expires_at=expires_at, id=token_id),
     )
     return with_audit_record(change, change_context, verb="create", kind="token", object_id=token_id, object_name="")
 
@@ -83,7 +85,7 @@ async def find_token_key(context: Context, id_prefix: str) -> str:
     names = {item.key.removeprefix(keys.TOKEN)[:TOKEN_ID_LENGTH]: item.key for item in stored.items}
     found = [key for name, key in names.items() if id_prefix and name.startswith(id_prefix.lower())]
     if len(found) > 1:
-        raise Refused([error("token_ambiguous", where="token", count=len(found), token=quoted(id_prefix))])
+        raise Refused([error("token_ambiguous", where="token", count=len(found), token=quote_name(id_prefix))])
     if not found:
         raise Refused([unknown_name_error("token", id_prefix, names, "token")])
     return found[0]
@@ -111,7 +113,7 @@ def revoke_token(
     if record.used_by or record.revoked_at or record.expires_s < change_context.at_s:
         return no_change(replace(done, changed=False))
     revoked = replace(record, revoked_by=change_context.author, revoked_at=change_context.at)
-    change = Transaction((Unchanged(stored.key, stored.mod_revision),), (put(stored.key, revoked),), done)
+    change = Transaction((KeyUnchanged(stored.key, stored.mod_revision),), (put(stored.key, revoked),), done)
     return with_audit_record(change, change_context, verb="revoke", kind="token", object_id=token_id, object_name="")
 
 

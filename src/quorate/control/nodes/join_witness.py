@@ -16,12 +16,12 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.cluster.versions import RELEASE, VERSION
-from quorate.model.problems import Problem, Refused, error, quoted
-from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
-from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRequest
-from quorate.model.records import KeyValue, Unchanged, guard
-from quorate.model.security.shared_keys import KeyStatus
+from quorate.model.cluster.versions import PROTOCOL_RELEASE, VERSION
+from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_MODELS, QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.witness_host import EnrolledWitness, WitnessJoinRequest, WitnessPeerNode
+from quorate.model.records import KeyUnchanged, KeyValue, unchanged_guard
+from quorate.model.security.shared_keys import KeyRotationProgress
 
 
 class WitnessEnrollmentResult(Value, frozen=True, kw_only=True):
@@ -30,12 +30,12 @@ class WitnessEnrollmentResult(Value, frozen=True, kw_only=True):
     cluster_id: str
     cluster_name: str
     profile: str
-    nodes: tuple[WitnessedNode, ...]
+    nodes: tuple[WitnessPeerNode, ...]
 
 
 def enroll_witness(
     view: ClusterView,
-    request: WitnessRequest,
+    request: WitnessJoinRequest,
     token: KeyValue | None,
     key_hash: str | None,
     change_context: ChangeContext,
@@ -66,13 +66,13 @@ def enroll_witness(
     problems += version_change_problems(etcd_versions(view), request.name, request.etcd)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
-    if request.release != RELEASE:
+    if request.release != PROTOCOL_RELEASE:
         problems.append(
             error(
                 "witness_release_differs",
                 where="release",
                 release=request.release,
-                expected=RELEASE,
+                expected=PROTOCOL_RELEASE,
                 version=VERSION,
             )
         )
@@ -90,7 +90,7 @@ def enroll_witness(
         if other != key_hash and known.record.endpoint == enrolled.endpoint
     ]
     change = Transaction(
-        (Unchanged(token.key, token.mod_revision), guard(key, previous), *author),
+        (KeyUnchanged(token.key, token.mod_revision), unchanged_guard(key, previous), *author),
         (put(token.key, used), put(key, enrolled), *map(delete, replaced)),
         result,
     )
@@ -101,9 +101,9 @@ def enroll_witness(
     )  # fmt: skip
 
 
-def node_info_for_witness(spec: NodeSpec) -> WitnessedNode:
+def node_info_for_witness(spec: NodeSpec) -> WitnessPeerNode:
     """Return the fields of a node's spec that a witness host needs: its name, addresses, ports and public key."""
-    return WitnessedNode(
+    return WitnessPeerNode(
         node=spec.node,
         name=spec.name,
         fabric_address=spec.fabric_address,
@@ -115,7 +115,7 @@ def node_info_for_witness(spec: NodeSpec) -> WitnessedNode:
 
 
 def record_witness_key_status(
-    view: ClusterView, key_hash: str | None, key_status: KeyStatus, change_context: ChangeContext
+    view: ClusterView, key_hash: str | None, key_status: KeyRotationProgress, change_context: ChangeContext
 ) -> Transaction[EnrolledWitness]:
     """Record a witness host's progress in rotating the shared keys.
 
@@ -127,10 +127,13 @@ def record_witness_key_status(
         raise Refused([error("witness_unknown", where="certificate_request")])
     if not _may_receive_keys(view, known.record):
         raise Refused([error("witness_outdated", where="certificate_request", witness=known.record.name)])
-    known_status, key = view.key_statuses.get(QUORUM_VOTER), keys.status(QUORUM_VOTER, "keys")
+    known_status, key = (
+        view.key_statuses.get(QUORUM_RESOURCE_VOTER_ID),
+        keys.node_status_key(QUORUM_RESOURCE_VOTER_ID, "keys"),
+    )
     if not is_active_witness(view, key_hash or "") or (known_status is not None and known_status.record == key_status):
         return no_change(known.record)
-    return Transaction((guard(key, known_status),), (put(key, key_status),), known.record)
+    return Transaction((unchanged_guard(key, known_status),), (put(key, key_status),), known.record)
 
 
 def is_active_witness(view: ClusterView, key_hash: str) -> bool:
@@ -145,17 +148,17 @@ def _may_receive_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
     A machine that is no longer the witness host, or never was, loses its access at the next key rotation.
     """
     spec = view.quorum_spec
-    votes = bool(spec.member) or spec.model in MEMBER_MODELS
+    votes = bool(spec.member) or spec.model in QUORUM_RESOURCE_MODELS
     is_named = votes and spec.kind == "witness" and spec.path == witness.endpoint
     return is_named or witness.keys_number == latest_key_generation(view)
 
 
-def _address_problems(view: ClusterView, request: WitnessRequest) -> list[Problem]:
+def _address_problems(view: ClusterView, request: WitnessJoinRequest) -> list[Problem]:
     found: list[Problem] = []
     try:
         address = str(ipaddress.ip_address(request.address))
     except ValueError:
-        return [error("witness_address_form", where="address", address=quoted(request.address))]
+        return [error("witness_address_form", where="address", address=quote_name(request.address))]
     owners = {a: known.record.name for known in view.nodes.values() for a in known.record.addresses.values()}
     if address in owners:
         found.append(error("witness_is_node", where="address", address=address, node=owners[address]))

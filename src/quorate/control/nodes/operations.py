@@ -19,7 +19,7 @@ from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.history.change_id import change_id_time_s
-from quorate.model.problems import Refused, error, quoted
+from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
 from quorate.schema.changes import Operation, OperationList, OperationVerb
 from quorate.schema.nodes import ResumeRequest
@@ -85,7 +85,7 @@ def cancel_operation(view: ClusterView, operation: str, change_context: ChangeCo
     """
     found = [one for one in _in_progress(view) if one.id == operation]
     if not found:
-        raise Refused([error("operation_not_under_way", where="id", id=quoted(operation))])
+        raise Refused([error("operation_not_under_way", where="id", id=quote_name(operation))])
     if len(found) == 1:
         return _cancel(view, found[0], change_context)
     combined = TransactionBuilder(view)
@@ -111,7 +111,7 @@ def _cancel(view: ClusterView, operation: Operation, change_context: ChangeConte
         case "drain" | "evict":
             return resume_node(view, operation.name, ResumeRequest(), change_context)
         case "rebuild-member" | "upgrade":
-            where, name = quoted(operation.id), operation.name
+            where, name = quote_name(operation.id), operation.name
             raise Refused([error("operation_cannot_be_cancelled", where="id", id=where, node=name)])
         case _:
             assert_never(operation.verb)

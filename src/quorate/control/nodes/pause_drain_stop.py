@@ -24,8 +24,8 @@ from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
-from quorate.model.problems import Problem, Refused, error, quoted, warning
-from quorate.model.records import guard
+from quorate.model.problems import Problem, Refused, error, quote_name, warning
+from quorate.model.records import unchanged_guard
 from quorate.schema.changes import ChangeResponse, NewName
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 
@@ -49,7 +49,7 @@ def resume_node(
     """
     node = find_or_refuse(find_node, view, name)
     if request.failback not in {"policy", "immediate"}:
-        value = quoted(request.failback)
+        value = quote_name(request.failback)
         raise Refused(
             [error("property_choice", where="failback", property="failback", value=value, choices="policy, immediate")]
         )
@@ -70,7 +70,7 @@ def resume_node(
     if replace(intent, failback_after_drain="") == replace(wanted, failback_after_drain="") and not back:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
     # An eviction can be canceled only while the node is up: a down node's vote may already be removed.
-    guards = (guard(keys.member(node.node), member),) if intent.eviction and member else ()
+    guards = (unchanged_guard(keys.member_key(node.node), member),) if intent.eviction and member else ()
     return change_node_intent(view, node, wanted, change_context, "resume", guards=guards)
 
 
@@ -134,10 +134,10 @@ def rename_node(
     key = f"{keys.SPEC_NODE}{node.node}"
     guards, writes = update_name_index("node", str(node.node), node.name, request.name)
     for spec in specs_after_node_rename(view, node.name, request.name):
-        guards = (*guards, guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]))
+        guards = (*guards, unchanged_guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]))
         writes = (*writes, put(keys.SPEC_RESOURCE + spec.id, spec))
     change = Transaction(
-        (guard(key, view.nodes[node.node]), *guards),
+        (unchanged_guard(key, view.nodes[node.node]), *guards),
         (put(key, replace(node, name=request.name)), *writes),
         ChangeResult(id=str(node.node), name=request.name),
     )

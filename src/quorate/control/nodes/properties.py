@@ -19,11 +19,11 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import domain_path, fault_domains
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.fault_domains import KINDS
+from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.common_properties import NODE, fields_of, parse_common
+from quorate.model.common_properties import NODE_SCHEMA, parse_common_properties, to_record_fields
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 from quorate.schema.changes import PropertyChange
 
 
@@ -36,11 +36,15 @@ def change_node(
     """
     problems: list[Problem] = []
     node = find_node(view, name, problems)
-    values, faults = parse_common(NODE, request.properties, "properties")
+    values, faults = parse_common_properties(NODE_SCHEMA, request.properties, "properties")
     problems += faults
     if not request.properties:
         problems.append(error("no_property_given", where="properties"))
-    changed = replace(node, **fields_of(NODE, values)) if node is not None and not has_errors(problems) else None
+    changed = (
+        replace(node, **to_record_fields(NODE_SCHEMA, values))
+        if node is not None and not has_errors(problems)
+        else None
+    )
     if changed is not None and values.keys() & {"site", "fault_domain"}:
         changed = _with_fault_domain_path(view, changed, site_given="site" in values, problems=problems)
     if node is None or changed is None or has_errors(problems):
@@ -55,8 +59,8 @@ def change_node(
     key = f"{keys.SPEC_NODE}{node.node}"
     change = Transaction(
         guards=(
-            *(guard(f"{keys.SPEC_NODE}{n}", known) for n, known in sorted(view.nodes.items())),
-            guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
+            *(unchanged_guard(f"{keys.SPEC_NODE}{n}", known) for n, known in sorted(view.nodes.items())),
+            unchanged_guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
         ),
         writes=(put(key, changed),),
         result=replace(done, warnings=tuple(found)),
@@ -103,11 +107,11 @@ def _with_fault_domain_path(
         site = next((one.name for one in outer if one.kind == "site"), "")
     inner = (*(one.name for one in outer if one.kind != "site"), *inner)
     where = "properties.fault_domain"
-    if len(inner) >= len(KINDS):
+    if len(inner) >= len(FAULT_DOMAIN_KINDS):
         problems.append(error("fault_domains_too_deep", where=where, names=", ".join(inner)))
         return wanted
     path, parent = list[str](), ""
-    for kind, name in zip(KINDS, (site, *inner), strict=False):
+    for kind, name in zip(FAULT_DOMAIN_KINDS, (site, *inner), strict=False):
         known = domains.get(name.casefold())
         if name and known is None:
             problems += name_problems(name, "properties.site" if kind == "site" else where, host=True)

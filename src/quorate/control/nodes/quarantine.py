@@ -7,7 +7,7 @@ from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.records import guard
+from quorate.model.records import unchanged_guard
 
 
 def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -18,5 +18,5 @@ def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext
     if known is None or not known.record.failures:
         return no_change(replace(done, changed=False))
     key = f"{keys.NODE_FAILURES}{node.node}"
-    change = Transaction((guard(key, known),), (put(key, replace(known.record, failures=())),), done)
+    change = Transaction((unchanged_guard(key, known),), (put(key, replace(known.record, failures=())),), done)
     return with_audit(change, change_context, "clear-quarantine", "node")

@@ -23,8 +23,8 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.quorum.store_member import MemberStatus
-from quorate.model.records import guard
+from quorate.model.quorum.store_member import EtcdMemberStatus
+from quorate.model.records import unchanged_guard
 from quorate.schema.nodes import RebuildRequest
 
 
@@ -40,7 +40,7 @@ def rebuild_etcd_member(
     if problems:
         raise Refused(problems)
     wanted = replace(intent, rebuild=change_context.audit_id)
-    guards = (guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),)
+    guards = (unchanged_guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),)
     return change_node_intent(view, node, wanted, change_context, "rebuild-member", guards=guards)
 
 
@@ -89,7 +89,7 @@ def stale_member_data_error(name: str, what: str) -> Problem:
     return error("store_member_older", where="store", node=name, why=what)
 
 
-def member_failure_error(name: str, status: MemberStatus) -> Problem:
+def member_failure_error(name: str, status: EtcdMemberStatus) -> Problem:
     """Build the error that describes why a node's etcd member is failing."""
     where, why = f"node.{name}", status.detail or "no response"
     if status.port:
@@ -134,9 +134,9 @@ def etcd_member_problems(view: ClusterView) -> list[Problem]:
                 found.append(
                     warning(
                         "data_disk_nearly_full",
-                        where=f"{where}.{disk.folder}",
+                        where=f"{where}.{disk.directory}",
                         node=name,
-                        folder=disk.folder,
+                        folder=disk.directory,
                         percent=disk.percent,
                         what=what,
                         option=option,
@@ -147,9 +147,9 @@ def etcd_member_problems(view: ClusterView) -> list[Problem]:
                 found.append(
                     warning(
                         "disk_nearly_full",
-                        where=f"{where}.{disk.folder}",
+                        where=f"{where}.{disk.directory}",
                         node=name,
-                        folder=disk.folder,
+                        folder=disk.directory,
                         percent=disk.percent,
                         what=what,
                         option=option,

@@ -14,8 +14,8 @@ from quorate.control.local_time import load_time_zone, month_and_end_at, month_s
 from quorate.core.incidents.availability import with_interruption
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.monitoring.availability import NOT_COUNTED, GroupAvailability
-from quorate.model.problems import Refused, error, quoted
+from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, GroupAvailability
+from quorate.model.problems import Refused, error, quote_name
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
 
 STORE_READ_TIMEOUT_S: Final = 15.0
@@ -32,7 +32,7 @@ async def list_availability(context: Context, month: str | None) -> Availability
     month_of = partial(month_and_end_at, zone)
     name = month_of(now_s)[0] if month is None else month
     if not re.search(MONTH_PATTERN, name) or name.endswith("\n"):
-        raise Refused([error("month_form", where="month", month=quoted(name))])
+        raise Refused([error("month_form", where="month", month=quote_name(name))])
     begin_s, end_s = month_span_s(zone, name)
     found = []
     for item in (await read_store(context, prefixes=(keys.AVAILABILITY,), timeout_s=STORE_READ_TIMEOUT_S)).items:
@@ -51,8 +51,8 @@ async def list_availability(context: Context, month: str | None) -> Availability
 
 def _view(group: str, record: GroupAvailability, month: str, span_s: float) -> GroupAvailabilityView:
     totals = record.months.get(month, {})
-    excused_s = sum(one.total_s for cause, one in totals.items() if cause in NOT_COUNTED)
-    interrupted_s = sum(one.total_s for cause, one in totals.items() if cause not in NOT_COUNTED)
+    excused_s = sum(one.total_s for cause, one in totals.items() if cause in EXCLUDED_DOWNTIME_CAUSES)
+    interrupted_s = sum(one.total_s for cause, one in totals.items() if cause not in EXCLUDED_DOWNTIME_CAUSES)
     expected_s = max(0.0, span_s - excused_s)
     # Rounded down, so that a group with an interruption never has 100 %.
     available = math.floor(1e6 * max(0.0, 1 - interrupted_s / expected_s)) / 1e6 if expected_s >= 1 else None
@@ -67,7 +67,7 @@ def _view(group: str, record: GroupAvailability, month: str, span_s: float) -> G
                 number=one.number,
                 total_s=one.total_s,
                 longest_s=one.longest_s,
-                counts=cause not in NOT_COUNTED,
+                counts=cause not in EXCLUDED_DOWNTIME_CAUSES,
             )
             for cause, one in sorted(totals.items(), key=lambda entry: -entry[1].total_s)
         ),

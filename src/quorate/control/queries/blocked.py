@@ -17,7 +17,7 @@ from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name, proof_sentence
 from quorate.model.problems import Problem, error, warning
-from quorate.model.resources.units import unit_of
+from quorate.model.resources.units import unit_name_of_type
 from quorate.model.text.formatting import join_names, pluralize
 
 
@@ -63,7 +63,7 @@ def pending_fencing_problems(view: ClusterView) -> list[Problem]:
             if required_proof_level(view, group) == "watchdog":
                 found.append(warning("watchdog_missing", where=where, group=name, nodes=nodes))
                 found += [
-                    warning("unit_requires_proof", where=where, unit=unit_of(spec.type), reason=why)
+                    warning("unit_requires_proof", where=where, unit=unit_name_of_type(spec.type), reason=why)
                     for spec in view.resources_of.get(group, {}).values()
                     if (why := clean_stop_reason(view, spec))
                 ]

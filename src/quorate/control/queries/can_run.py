@@ -20,11 +20,11 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Problem, Refused
-from quorate.model.resources.node_check import PATH_SAFE, NodeCheck, PreflightRequest, PreflightResult
+from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyForm
-from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties, parse_private_properties
+from quorate.model.resources.resource_type import Manifest, ResourceClass, parse_private_properties, resolve_properties
 from quorate.model.text.formatting import join_names
 from quorate.schema.can_run import CanRunRequest, CanRunResponse, CheckView
 
@@ -51,7 +51,7 @@ def build_preflight_request(context: Context, request: CanRunRequest) -> tuple[P
     given = with_canonical_node_names(view, request.properties, problems)
     if manifest is None or problems:
         raise Refused(problems)
-    properties = complete_properties(manifest, parse_private_properties(manifest, given))
+    properties = resolve_properties(manifest, parse_private_properties(manifest, given))
     up = view.authority.up()
     targets = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
     return PreflightRequest(type=manifest.name, name=request.name, properties=properties), targets
@@ -114,7 +114,7 @@ def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responde
     passed = tuple(node for node in results if node not in failed)
     if first.is_shared:
         what = next(iter(failed.values()), "") or first.words
-    elif failed and first.code == PATH_SAFE:
+    elif failed and first.code == PATH_SAFE_CHECK_CODE:
         nodes = join_names(list(failed)) if len(failed) <= MAX_NODES_IN_MESSAGE else f"{len(failed)} nodes"
         what = f"{first.property} is not safe on {nodes}: {'; '.join(dict.fromkeys(failed.values()))}"
     elif len({check.words for check in results.values()}) > 1:  # the nodes have their own values
@@ -187,7 +187,7 @@ def _describe_address_owner(context: Context, address: str) -> str:
     view = context.view
     for node in view.nodes.values():
         if address in node.record.addresses.values():
-            return with_kind(node.record.name)
+            return with_node_prefix(node.record.name)
     for known in view.stored_resources.values():
         if address in map(_canonical_address, known.record.properties.values()):
             manifest = context.types.find(known.record.type)

@@ -23,9 +23,9 @@ from quorate.core.quorum.outlook import quorum_summary
 from quorate.core.view.clones import healthy_instance_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.monitoring.availability import NOT_COUNTED
-from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.resources.clones import stored_id
+from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.resources.clones import strip_instance_suffix
 
 
 def should_export_cluster_metrics(context: Context) -> bool:
@@ -60,7 +60,7 @@ def cluster_metrics(context: ReadContext, reachable: frozenset[int], *, has_leas
 def _quorum_metrics(context: ReadContext, reachable: frozenset[int]) -> Iterator[Metric]:
     now, is_reachable = quorum_summary(context.view), context.cache_age_s() < CACHE_STALE_AFTER_S
     # If the store is unreachable, its records are stale, and only heartbeats show which nodes are up.
-    up = now.up if is_reachable else now.up & (reachable | {QUORUM_VOTER})
+    up = now.up if is_reachable else now.up & (reachable | {QUORUM_RESOURCE_VOTER_ID})
     yield GaugeMetricFamily(
         "quorate_cluster_has_quorum",
         "1 if the cluster has a majority of its voters. Otherwise nobody can change it, and no group fails over.",
@@ -104,7 +104,7 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
     )
     for group, known in view.stored_groups.items():
         cause = interruption_cause(view, group, wall_s)
-        if cause not in NOT_COUNTED:
+        if cause not in EXCLUDED_DOWNTIME_CAUSES:
             assignment = assignment_of(view, group)
             is_suspended = assignment is not None and assignment.owner in view.lapsed_nodes
             found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
@@ -179,7 +179,7 @@ def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator
     for group, known in view.groups.items():
         if known.record.is_cloned and view.instances.get(group):
             continue  # each instance has its own series, with the group's name and its node as the owner
-        name, assignment = view.group_name(stored_id(group)), assignment_of(view, group)
+        name, assignment = view.group_name(strip_instance_suffix(group)), assignment_of(view, group)
         owner = names.get(assignment.owner, "") if assignment is not None else ""
         if only_nodes is not None and not owner:
             continue

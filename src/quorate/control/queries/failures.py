@@ -32,7 +32,7 @@ from quorate.model.resources.workload import (
     ResourceStatus,
     should_be_online,
 )
-from quorate.model.text.formatting import readable, times
+from quorate.model.text.formatting import format_repeat_count, humanize_identifier
 from quorate.schema.objects import FailureCounts, GroupView
 
 ResourceFlagName = Literal[
@@ -150,7 +150,7 @@ def _restart_warnings(
             "resource_restarts",
             where=f"resource.{view.resource_name(resource)}",
             resource=view.resource_name(resource),
-            times=times(status.completed_restarts),
+            times=format_repeat_count(status.completed_restarts),
             node=node_name(view, assignment.owner),
             at=format_at_time(view, wall_s, status.failed_at_s),
             detail=status.last_failure or "no details",
@@ -177,7 +177,9 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
         return _missing_instance_warnings(view, group, wall_s) if group.copies.working < group.copies.wanted else []
     if group.copies is not None:
         why = f": {_explained_cause(view, replace(group, state='offline'), wall_s)}" if explains else ""
-        return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
+        return [
+            error("group_not_online", where=where, group=group.name, state=humanize_identifier(group.state), why=why)
+        ]
     if group.state == "suspended":
         return [error("group_suspended", where=where, group=group.name, node=group.owner)]
     if (assigned := view.assignments.get(group.id)) is not None and assigned.record.owner in view.lapsed_nodes:
@@ -193,7 +195,9 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     cause = _reported_cause(view, group.id) or (_explained_cause(view, group, wall_s) if explains else "")
     why = f": {cause}" if cause else ""
     if group.state != "failed":
-        return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
+        return [
+            error("group_not_online", where=where, group=group.name, state=humanize_identifier(group.state), why=why)
+        ]
     statuses = [display_status(view, spec) for spec in view.resources_of[group.id].values()]
     failed, on = [one for one in statuses if one.state in FAILED_STATES], f" on {group.owner}"
     if failed and all(one.restart_at_s for one in failed):

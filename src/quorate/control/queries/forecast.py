@@ -19,10 +19,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import fault_domains, nodes_in_domain
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
-from quorate.model.cluster.fault_domains import KINDS
+from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
-from quorate.model.resources.clones import stored_id
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import Reason
 from quorate.schema.objects import AsOf, ReasonView
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
@@ -62,17 +62,19 @@ def preview_quorum_loss(context: ReadContext) -> Preview:
     """
     if not _has_quorum_resource(context.view):
         raise Refused([error("no_quorum_resource")])
-    return _preview_loss(context, frozenset({QUORUM_VOTER}), f"the loss of the {_quorum_name(context.view)}")
+    return _preview_loss(
+        context, frozenset({QUORUM_RESOURCE_VOTER_ID}), f"the loss of the {_quorum_name(context.view)}"
+    )
 
 
 def _quorum_name(view: ClusterView) -> str:
-    if view.quorum_spec.kind in LIGHT_KINDS:
+    if view.quorum_spec.kind in LIGHT_WITNESS_STORAGE_KINDS:
         return "light witness"
     return "witness" if view.quorum_spec.kind == "witness" else "quorum storage"
 
 
 def _has_quorum_resource(view: ClusterView) -> bool:
-    return QUORUM_VOTER in view.authority.voters or view.quorum_spec.model == "light_witness"
+    return QUORUM_RESOURCE_VOTER_ID in view.authority.voters or view.quorum_spec.model == "light_witness"
 
 
 def preview_site_loss(context: ReadContext, name: str) -> Preview:
@@ -149,13 +151,15 @@ def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:
     for site, nodes in sorted(sites.items()) if len(sites) > 1 else ():
         yield "site", site or "(no site)", nodes
     seen = {frozenset({node}) for node in view.nodes} | set(sites.values())
-    for one in sorted(fault_domains(view).values(), key=lambda one: (KINDS.index(one.kind), one.name.casefold())):
+    for one in sorted(
+        fault_domains(view).values(), key=lambda one: (FAULT_DOMAIN_KINDS.index(one.kind), one.name.casefold())
+    ):
         nodes = nodes_in_domain(view, one.name)
         if one.kind != "site" and nodes and nodes not in seen:  # the same nodes have the same forecast
             seen.add(nodes)
             yield one.kind, one.name, nodes
     if _has_quorum_resource(view):
-        yield "quorum", _quorum_name(view), frozenset({QUORUM_VOTER})
+        yield "quorum", _quorum_name(view), frozenset({QUORUM_RESOURCE_VOTER_ID})
 
 
 def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: LossForecast) -> LossView:
@@ -183,11 +187,14 @@ def _preview_with_names(
 
     def group(given: str) -> str:
         return next(
-            (view.group_name(given) for view in (changed_view, current) if stored_id(given) in view.groups), given
+            (view.group_name(given) for view in (changed_view, current) if strip_instance_suffix(given) in view.groups),
+            given,
         )
 
     def resource(given: str) -> str:
-        known = changed_view.resources.get(stored_id(given)) or current.resources.get(stored_id(given))
+        known = changed_view.resources.get(strip_instance_suffix(given)) or current.resources.get(
+            strip_instance_suffix(given)
+        )
         return known.record.name if known is not None else given
 
     def node(given: int) -> str:

@@ -11,7 +11,7 @@ from quorate.control.execution.read_context import ReadContext, cache_freshness,
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.monitoring.incident import Incident, incident_sort_key
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.schema.incidents import IncidentGroupView, IncidentLine, IncidentList, IncidentView
 
 
@@ -39,7 +39,7 @@ def list_incidents(context: ReadContext, page: PageRequest, group: str) -> Incid
             has_recovered=incident.has_recovered,
             duration_ms=incident.duration_ms,
             groups=len(incident.groups) + incident.more_groups,
-            sentence=incident.sentence,
+            sentence=incident.summary,
         )
         for incident in _older_than(kept, page.after)[: page.limit]
     )
@@ -57,7 +57,7 @@ def _older_than(kept: list[Incident], last: str) -> list[Incident]:
 
 
 def _unknown(incident: str, where: str) -> Problem:
-    return error("incident_unknown", where=where, incident=quoted(incident))
+    return error("incident_unknown", where=where, incident=quote_name(incident))
 
 
 def show_incident(context: ReadContext, incident: str) -> IncidentView:
@@ -70,13 +70,13 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
         at=format_rfc3339(found.began_s, "milliseconds"),
         cause=found.cause,
         nodes=tuple(node_name(view, node) for node in found.nodes),
-        sentence=found.sentence,
+        sentence=found.summary,
         duration_ms=found.duration_ms,
         durations=found.durations,
         groups=tuple(
             IncidentGroupView(
                 group=one.name,
-                former=node_name(view, one.former),
+                former=node_name(view, one.previous_owner),
                 owner=node_name(view, one.owner),
                 outcome=one.outcome,
                 why=one.why,

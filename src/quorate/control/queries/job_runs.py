@@ -13,7 +13,7 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.problems import Refused, error
 from quorate.model.resources.group_data import read_group_data
-from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
+from quorate.model.resources.job_runs import JobRun, JobRuns, job_runs_key
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import JobRunList, JobRunView, RunState
 
@@ -26,8 +26,8 @@ async def list_job_runs(context: Context, name: str) -> JobRunList:
     spec = find_or_refuse(find_resource, view, name)
     if spec.type != SCHEDULED_JOB_TYPE:
         raise Refused([error("resource_without_runs", where="resource", resource=view.resource_name(spec))])
-    place = keys.STORED_VALUES + spec.id
-    stored = read_group_data(await read_store(context, (place,)), place).keys.get(key_of(spec.id))
+    place = keys.RESOURCE_DATA + spec.id
+    stored = read_group_data(await read_store(context, (place,)), place).keys.get(job_runs_key(spec.id))
     known = decode(stored.value, JobRuns, place).runs if stored is not None else ()
     shown = [_view(run, runs=run is known[-1] and _is_still_running(view, spec, run)) for run in reversed(known)]
     return JobRunList(as_of=cache_freshness(context), resource=view.resource_name(spec), runs=tuple(shown))

@@ -15,7 +15,7 @@ from quorate.control.execution.read_context import cache_freshness
 from quorate.core.network.network_state import NetworkInterface, NetworkStatus, network_status, network_statuses
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.cluster.topology import INTERFACE_STATES, NETWORK_STATES, ROLES, NetworkSpec
+from quorate.model.cluster.topology import INTERFACE_STATES, NETWORK_ROLES, NETWORK_STATES, NetworkSpec
 from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
 
 
@@ -57,7 +57,7 @@ def _network(view: ClusterView, found: NetworkStatus) -> NetworkView:
         name=spec.name,
         description=spec.description,
         role=spec.role,
-        role_value=ROLES.index(spec.role),
+        role_value=NETWORK_ROLES.index(spec.role),
         state=found.state,
         state_value=-1 if found.state == "unknown" else NETWORK_STATES.index(found.state),
         metric=spec.effective_metric,

@@ -12,7 +12,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 
 from quorate.control.execution.context import Context
 from quorate.core.view.reasons import node_name
-from quorate.model.cluster.versions import OWN_SOFTWARE
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.telemetry import BUCKETS_S, DurationHistogram
 
 
@@ -22,9 +22,9 @@ def node_metrics(context: Context) -> Iterator[Metric]:
     found = GaugeMetricFamily(
         "quorate_node_info", "The name of this node, and the version that it runs.", labels=("node", "version")
     )
-    found.add_metric((name, OWN_SOFTWARE.version), 1)
+    found.add_metric((name, LOCAL_SOFTWARE_INFO.version), 1)
     yield found
-    yield GaugeMetricFamily("quorate_node_release", "The release that this node runs.", OWN_SOFTWARE.release)
+    yield GaugeMetricFamily("quorate_node_release", "The release that this node runs.", LOCAL_SOFTWARE_INFO.release)
     yield GaugeMetricFamily(
         "quorate_node_is_coordinator", "1 if this node is the coordinator, otherwise 0.", context.leads()
     )

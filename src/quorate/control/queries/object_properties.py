@@ -7,7 +7,7 @@ one that equals the resource type's value counts as coming from the type.
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.common_properties import CLASSES, values_of
+from quorate.model.common_properties import PROPERTY_SCHEMAS, to_property_values
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.schema.properties import ObjectProperties, PropertyView
 
@@ -23,11 +23,11 @@ def object_properties(
     `inherited` holds the effective values that come from elsewhere, such as the resource type. `computed` holds read-only
     values, and display forms that replace those in `record`. Without a record, all properties have their defaults.
     """
-    defined = CLASSES[kind]
+    defined = PROPERTY_SCHEMAS[kind]
     made = []
     defaults = {definition.name: definition.default for definition in defined.settable}
     in_record = tuple(definition for definition in defined.settable if definition.name not in computed)
-    values = (values_of(record, in_record) if record is not None else defaults) | computed
+    values = (to_property_values(record, in_record) if record is not None else defaults) | computed
     for definition in defined.settable:
         value = values[definition.name]
         plain = (value, "default" if value == definition.default else "set")

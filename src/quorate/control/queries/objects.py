@@ -42,12 +42,12 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, values_of
+from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.dependency import format_dependency
-from quorate.model.resources.node_values import property_of
-from quorate.model.resources.properties import with_unit
-from quorate.model.resources.workload import Reason, ResourceSpec, should_be_online, shown_state
+from quorate.model.resources.node_values import override_property_name
+from quorate.model.resources.properties import format_property_value
+from quorate.model.resources.workload import Reason, ResourceSpec, display_state, should_be_online
 from quorate.schema.objects import (
     CloneInstanceView,
     CloneView,
@@ -159,7 +159,7 @@ def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -
         capacity=spec.capacity,
         free_capacity={name: amount - used.get(name, 0) for name, amount in spec.capacity.items()},
         processes=dict(context.processes()) if node == context.node else {},
-        settings=view_settings(NODE_PROPERTIES, values_of(spec, NODE_PROPERTIES), with_defaults=with_defaults),
+        settings=view_settings(NODE_PROPERTIES, to_property_values(spec, NODE_PROPERTIES), with_defaults=with_defaults),
     )
 
 
@@ -187,7 +187,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         type=spec.type,
         group=group.record.name if group else spec.group,
         state=state_of_resource(view, spec),
-        reported=status.state if status.state != shown_state(status.state) else "",
+        reported=status.state if status.state != display_state(status.state) else "",
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
         detail=status.detail,
@@ -235,7 +235,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
     preferred = tuple(node_name(view, node) for node in spec.preferred_owners)
     reasons = view_reasons(view, assignment.reasons) if assignment else ()
     resources = tuple(view_resource(view, resource) for resource in members)
-    values = values_of(spec, GROUP_PROPERTIES)
+    values = to_property_values(spec, GROUP_PROPERTIES)
     return GroupView(
         id=spec.id,
         name=spec.name,
@@ -354,8 +354,13 @@ def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool =
     known = {one.name for one in of_type}
     named = with_node_names(context.view, spec.properties)
     for key in sorted(named.keys() - known):
-        definition = manifest.find(property_of(key)) if manifest is not None else None
-        own += (SettingView(name=key, value=with_unit(definition, named[key]) if definition else named[key]),)
-    values, defaults = values_of(spec, RESOURCE_PROPERTIES), type_defaults(manifest) if manifest is not None else {}
+        definition = manifest.find(override_property_name(key)) if manifest is not None else None
+        own += (
+            SettingView(name=key, value=format_property_value(definition, named[key]) if definition else named[key]),
+        )
+    values, defaults = (
+        to_property_values(spec, RESOURCE_PROPERTIES),
+        type_defaults(manifest) if manifest is not None else {},
+    )
     common = view_settings(RESOURCE_PROPERTIES, values, defaults, with_defaults=with_defaults)
     return replace(view_resource(context.view, spec), settings=own + common)

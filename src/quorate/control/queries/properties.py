@@ -30,7 +30,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model.base import Value
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.common_properties import CLASSES
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSpec
@@ -62,7 +62,7 @@ def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, l
     If there is no object of this kind, return the defaults for a new one. Raises Refused for an unknown name. `bulk`
     holds the precomputed properties of groups, resources and resource types.
     """
-    kinds = (kind,) if kind else CLASSES
+    kinds = (kind,) if kind else PROPERTY_SCHEMAS
     view, name = context.view, _full_name(context.view, kind, name)
     found = [made for each in kinds for made in (bulk[each] if each in _BULK_KINDS else _OBJECTS[each](context))]
     chosen = [one for one in found if not name or one.name.casefold() == name.casefold()]

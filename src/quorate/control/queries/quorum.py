@@ -27,7 +27,7 @@ from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID, ForcedQuorum
 from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 
@@ -45,9 +45,9 @@ def show_quorum(context: Context) -> QuorumView:
         raise not_formed_error(context)
     spec, now = view.quorum_spec, quorum_summary(view)
     voters = [_voter(view, node) for node in sorted(view.nodes)]
-    if spec.kind and spec.kind not in LIGHT_KINDS:
-        voters.append(_voter(view, QUORUM_VOTER))
-    holder = record_holder(view) if spec.kind in LIGHT_KINDS else view.quorum_holder()
+    if spec.kind and spec.kind not in LIGHT_WITNESS_STORAGE_KINDS:
+        voters.append(_voter(view, QUORUM_RESOURCE_VOTER_ID))
+    holder = record_holder(view) if spec.kind in LIGHT_WITNESS_STORAGE_KINDS else view.quorum_holder()
     settled = are_votes_settled(view)
     why = context.vote_change_blocker() or (storage_problem(view) if spec.model != "node_majority" else "")
     return QuorumView(
@@ -107,7 +107,9 @@ def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
         found.append(f"Until {more} up, the cluster cannot be changed.")
         found.append("All groups stop, unless all nodes still hear each other.")
         return tuple(found)
-    names = {voter: voter_name(view, voter) for voter in sorted(now.up, key=lambda v: (v == QUORUM_VOTER, v))}
+    names = {
+        voter: voter_name(view, voter) for voter in sorted(now.up, key=lambda v: (v == QUORUM_RESOURCE_VOTER_ID, v))
+    }
     safe = [name for voter, name in names.items() if keeps_quorum_without(view, {voter})]
     needed = [name for voter, name in names.items() if not keeps_quorum_without(view, {voter})]
     if now.further > 0:
@@ -117,22 +119,22 @@ def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
         found.append(f"The cluster survives the loss of one of these voters: {', '.join(safe)}.")
     else:
         found.append("The cluster does not survive the loss of another voter.")
-    storage = names.get(QUORUM_VOTER, "")
+    storage = names.get(QUORUM_RESOURCE_VOTER_ID, "")
     if storage in needed and can_renew_without_store(view, view.authority.up()):
         needed.remove(storage)
         found.append(f"If the {storage} is lost, the groups keep running, but the cluster cannot be changed.")
     if needed:
         found.append(f"If {join_names(needed, 'or')} is lost, all groups stop.")
-    if view.quorum_spec.model == "disk_only" and QUORUM_VOTER in now.up:
+    if view.quorum_spec.model == "disk_only" and QUORUM_RESOURCE_VOTER_ID in now.up:
         found.append(
             "Only the quorum storage votes. If it is lost, every group goes offline, although all nodes are up."
         )
-    if QUORUM_VOTER in now.up and view.quorum_holder():
+    if QUORUM_RESOURCE_VOTER_ID in now.up and view.quorum_holder():
         holder = node_name(view, view.quorum_holder())
         found.append(f"Node {holder} controls the quorum storage. If this node is lost, another node takes control.")
-    if view.quorum_spec.kind in LIGHT_KINDS:
+    if view.quorum_spec.kind in LIGHT_WITNESS_STORAGE_KINDS:
         found += _describe_light_witness(view)
-    if QUORUM_VOTER in now.up and view.quorum_spec.kind == "witness":
+    if QUORUM_RESOURCE_VOTER_ID in now.up and view.quorum_spec.kind == "witness":
         found.append(f"The witness host at {view.quorum_spec.path} votes together with the nodes that reach it.")
     return tuple(found)
 
@@ -174,8 +176,8 @@ def check_voter_loss(context: Context, without: tuple[str, ...]) -> LossResponse
     if "" in without:
         problems.append(error("node_name_empty", where="without"))
     if len(names) + without.count("") < len(without):
-        lost.add(QUORUM_VOTER)
-        if QUORUM_VOTER not in view.authority.voters:
+        lost.add(QUORUM_RESOURCE_VOTER_ID)
+        if QUORUM_RESOURCE_VOTER_ID not in view.authority.voters:
             problems.append(error("no_quorum_resource", where="without"))
     if problems:
         raise Refused(problems)

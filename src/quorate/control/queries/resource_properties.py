@@ -8,8 +8,8 @@ from quorate.control.queries import objects as queries
 from quorate.control.queries.object_properties import EffectiveValues, object_properties
 from quorate.core.fencing.required_proof import resource_proof_level
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import Characteristic, Manifest
-from quorate.model.resources.workload import CORE_GROUP, ResourceSpec
+from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
+from quorate.model.resources.workload import CORE_GROUP_ID, ResourceSpec
 from quorate.schema.properties import ObjectProperties
 
 
@@ -32,7 +32,7 @@ def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectPr
             "persistent_state": seen.desired_state == "online",
             "depends_on": seen.depends_on,
             "possible_owners": list(seen.possible_owners),
-            "core_resource": spec.group == CORE_GROUP,
+            "core_resource": spec.group == CORE_GROUP_ID,
             "registry_checkpoints": [point.path for point in spec.checkpoints],
             "crypto_checkpoints": [point.path for point in spec.checkpoints if point.secret],
             "resource_specific_status": seen.detail,
@@ -60,7 +60,7 @@ def _declared(manifest: Manifest) -> dict[str, PropertyValue]:
     types, classes = required_dependency_names(manifest)
     return {
         "resource_class": manifest.resource_class.name.casefold(),
-        "characteristics": [one.name or "" for one in Characteristic(manifest.characteristics)],
+        "characteristics": [one.name or "" for one in TypeCharacteristic(manifest.characteristics)],
         "required_dependency_types": list(types),
         "required_dependency_classes": list(classes),
     }

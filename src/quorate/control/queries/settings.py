@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from quorate.model.resources.properties import PropertyDefinition, PropertyValue, with_unit
+from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
 from quorate.schema.objects import SettingView
 
 
@@ -20,7 +20,7 @@ def view_settings(
     `defaults` overrides the default values in `definitions`.
     """
     return tuple(
-        SettingView(name=one.name, value=with_unit(one, value))
+        SettingView(name=one.name, value=format_property_value(one, value))
         for one in definitions
         if (value := values.get(one.name, one.default)) != (defaults or {}).get(one.name, one.default) or with_defaults
     )

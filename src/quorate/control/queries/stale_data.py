@@ -12,7 +12,7 @@ from quorate.core.quorum.recovery import ForceQuorumPlan
 from quorate.core.quorum.votes import has_majority
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 DEFAULT_STORE_OUTAGE_REMEDY: Final = "start the other nodes, and see the log of this node"
 CACHE_STALE_AFTER_S: Final = 3.0
@@ -69,12 +69,12 @@ def store_outage_remedy(
             "cluster database does not respond. See also the log of this node. An etcd member that hangs is restarted "
             "within 15 s"
         )
-    named[QUORUM_VOTER] = QUORUM_RESOURCE_NAME
+    named[QUORUM_RESOURCE_VOTER_ID] = QUORUM_RESOURCE_NAME
 
     def names(some: Iterable[int]) -> str:
         return ", ".join(named.get(voter, f"node {voter}") for voter in sorted(some))
 
-    absent = voters - heard or named.keys() - heard - {QUORUM_VOTER}  # the votes may have moved to any node
+    absent = voters - heard or named.keys() - heard - {QUORUM_RESOURCE_VOTER_ID}  # the votes may have moved to any node
     them = "it" if len(absent) == 1 else "them"
     start = f"Start {them}, or repair the network to {them}"
     waits = f"this node waits for {names(absent)}"
@@ -90,7 +90,7 @@ def store_outage_remedy(
 
 def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> str:
     """Return instructions for forcing quorum, as the last resort if the etcd majority cannot be restored."""
-    named = {spec.node: spec.name for spec in nodes} | {QUORUM_VOTER: "quorum"}
+    named = {spec.node: spec.name for spec in nodes} | {QUORUM_RESOURCE_VOTER_ID: "quorum"}
     without = "".join(f" --without {name}" for voter, name in named.items() if voter in forcing.without)
     absent = ", ".join(named[node] for node in sorted(forcing.absent))
     condition = "Or, if no majority can start, force quorum."

@@ -84,9 +84,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
 from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import BackupStatus
-from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
+from quorate.model.common_properties import CLUSTER_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Severity, error, warning
-from quorate.model.resources.database_jobs import with_group
+from quorate.model.resources.database_jobs import substitute_group_name
 from quorate.model.text.formatting import join_names, pluralize
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
@@ -118,7 +118,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         functional_level=functional_level(view),
         highest_release=span.highest if span is not None else 0,
         lowest_release=span.lowest if span is not None else 0,
-        properties=values_of(cluster, CLUSTER_PROPERTIES),
+        properties=to_property_values(cluster, CLUSTER_PROPERTIES),
         nodes=list_nodes(context).nodes,
         groups=groups,
         networks=view_networks(view),
@@ -218,7 +218,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
         if (adoption := known.record.adoption) is not None and resource in view.resources:
             spec, node = view.resources[resource].record, node_name(view, adoption.node)
             where, group = f"resource.{view.resource_name(spec)}", view.groups[spec.group].record.name
-            directory = adoption.folder or "the data directory"
+            directory = adoption.directory or "the data directory"
             found.append(warning("adoption_pending", where=where, group=group, node=node, folder=directory))
     for resource in sorted(view.replicas.keys() & view.resources.keys()):
         spec = view.resources[resource].record
@@ -236,7 +236,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
             else:
                 found.append(warning("replica_fails", where=where, resource=name, node=node, why=why))
         for text, names in backup_problems(view, spec.group).items():
-            why = with_group(text, group)
+            why = substitute_group_name(text, group)
             found.append(warning("database_backup_problem", where=where, group=group, nodes=join_names(names), why=why))
         if pending := changes_pending_restart(view, spec):
             nodes = join_names([node_name(view, node) for node in pending])

@@ -13,7 +13,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.view.reasons import node_name
 from quorate.model.base import MutableState, replace
-from quorate.model.monitoring.alerts import INCIDENT, Alert, AlertReceiver, AlertSeverity, Delivery
+from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, Alert, AlertDeliveryState, AlertReceiver, AlertSeverity
 from quorate.model.monitoring.incident import Incident
 from quorate.model.problems import Problem, Severity
 
@@ -57,7 +57,7 @@ class AlertTracker(MutableState):
         open_alerts = {
             (known.record.kind, known.record.subject): known.record
             for known in view.alerts.values()
-            if known.record.lasts and not known.record.ended_s
+            if known.record.is_resolvable and not known.record.ended_s
         }
         current = {(one.code, one.where): one for one in problems}
         # If the system clock was set back, the alert delays restart.
@@ -155,10 +155,10 @@ def incident_alert_id(incident: str) -> str:
 def _incident_alert(incident: Incident, *, is_drill: bool) -> Alert:
     return Alert(
         id=incident_alert_id(incident.id),
-        kind=INCIDENT,
+        kind=INCIDENT_ALERT_KIND,
         severity="warning" if incident.has_recovered or is_drill else "error",
         subject=f"incident.{incident.id}",
-        what=f"drill: {incident.sentence}" if is_drill else incident.sentence,
+        what=f"drill: {incident.summary}" if is_drill else incident.summary,
         next_step=f"see what happened: quorate incident show {incident.id}",
         began_s=incident.began_s,
         ended_s=incident.began_s + incident.duration_ms / 1000,
@@ -185,7 +185,7 @@ def covering_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[A
     A problem that outlasts its cause is no longer suppressed.
     """
     for other in (known.record for known in view.alerts.values()):
-        is_older = alert.lasts and 0 < alert.ended_s < other.began_s
+        is_older = alert.is_resolvable and 0 < alert.ended_s < other.began_s
         outlasts = other.ended_s and (alert.ended_s or now_s) >= other.ended_s + ALERT_DELAY_S["warning"]
         if (alert.kind, alert.subject) in other.includes and not is_older and not outlasts:
             yield other
@@ -198,8 +198,8 @@ def due_notifications(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, 
     """
     for alert in sorted((known.record for known in view.alerts.values()), key=lambda one: one.began_s):
         for name, known in view.alert_receivers.items():
-            delivery = alert.deliveries.get(name, Delivery())
-            phase: NotificationPhase = "ended" if alert.ended_s and alert.lasts else "began"
+            delivery = alert.deliveries.get(name, AlertDeliveryState())
+            phase: NotificationPhase = "ended" if alert.ended_s and alert.is_resolvable else "began"
             if (
                 is_delivery_due(delivery, phase, now_s)
                 and is_subscribed(known.record, alert)
@@ -211,7 +211,7 @@ def due_notifications(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, 
                 yield alert, known.record, phase
 
 
-def is_delivery_due(delivery: Delivery, phase: NotificationPhase, now_s: float) -> bool:
+def is_delivery_due(delivery: AlertDeliveryState, phase: NotificationPhase, now_s: float) -> bool:
     """Return True if a notification is undelivered, has attempts left, and its retry delay has passed."""
     is_delivered = delivery.ended if phase == "ended" else delivery.began
     pause_s = min(INITIAL_RETRY_DELAY_S * 2 ** max(delivery.tries - 1, 0), MAX_RETRY_DELAY_S) if delivery.tries else 0.0
@@ -223,11 +223,11 @@ def is_delivery_due(delivery: Delivery, phase: NotificationPhase, now_s: float) 
 def with_delivery_result(alert: Alert, receiver: str, phase: NotificationPhase, now_s: float, problem: str) -> Alert:
     """Return the alert with the result of a delivery attempt. `problem` is empty on success."""
     name = receiver.casefold()
-    delivery = alert.deliveries.get(name, Delivery())
+    delivery = alert.deliveries.get(name, AlertDeliveryState())
     if problem:
         delivery = replace(delivery, tries=delivery.tries + 1, tried_s=now_s, problem=problem)
     else:
-        delivery = Delivery(began=True, ended=phase == "ended", tried_s=now_s)
+        delivery = AlertDeliveryState(began=True, ended=phase == "ended", tried_s=now_s)
     return replace(alert, deliveries={**alert.deliveries, name: delivery})
 
 

@@ -17,7 +17,7 @@ from quorate.core.authority.messages import Heard, Report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.monitoring.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
+from quorate.model.monitoring.alerts import CANNOT_REPORT_ALERT_KIND, Alert, AlertDeliveryState, AlertReceiver
 from quorate.model.problems import Problem, warning
 from quorate.model.text.formatting import join_names
 
@@ -66,7 +66,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
     ) -> tuple[Alert, NotificationPhase] | None:
         """Return the next notification that is due for the receiver, or None. "ended" is only sent after "began"."""
         for alert in self.alerts if _accepts_local_alerts(receiver) else ():
-            delivery = alert.deliveries.get(receiver.name.casefold(), Delivery())
+            delivery = alert.deliveries.get(receiver.name.casefold(), AlertDeliveryState())
             if alert.ended_s and _awaits_end(delivery) and is_delivery_due(delivery, "ended", wall_s):
                 return alert, "ended"
             if (
@@ -90,10 +90,10 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
 
 
 def _accepts_local_alerts(receiver: AlertReceiver) -> bool:
-    return passes_filters(receiver, CANNOT_REPORT, "error")  # ignore `since_s`: the clock can be wrong
+    return passes_filters(receiver, CANNOT_REPORT_ALERT_KIND, "error")  # ignore `since_s`: the clock can be wrong
 
 
-def _awaits_end(delivery: Delivery) -> bool:
+def _awaits_end(delivery: AlertDeliveryState) -> bool:
     return delivery.began and not delivery.ended and delivery.tries < MAX_DELIVERY_ATTEMPTS
 
 

@@ -17,7 +17,7 @@ from quorate.core.authority.step_context import Outcome, ResponseOutcome, StepCo
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.cluster.membership import JoinRequest, MemberRecord
-from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged
+from quorate.model.records import CommitResult, Delete, Guard, KeyAbsent, KeyUnchanged
 
 
 class JoinCandidate(MutableState):
@@ -114,7 +114,9 @@ class AdmissionController:
             return
         node = candidate.peer.node
         member = context.view.members.get(node)
-        place: Guard = Unchanged(keys.member(node), member.revision) if member else Absent(keys.member(node))
+        place: Guard = (
+            KeyUnchanged(keys.member_key(node), member.revision) if member else KeyAbsent(keys.member_key(node))
+        )
         # If only the daemon was restarted, the node keeps the time since which it has been up.
         stayed = member is not None and member.record.state == "up" and member.record.boot_id == known.record.boot_id
         admitted = MemberRecord(
@@ -127,15 +129,17 @@ class AdmissionController:
             ending_ms=known.record.ending_ms,
         )
         guards = (
-            Unchanged(keys.COORDINATOR, coordinator.revision),
-            Unchanged(keys.join(node), known.revision),
+            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+            KeyUnchanged(keys.join_request_key(node), known.revision),
             place,
             *context.view.eviction_guards(node),
         )
-        if context.commit(purposes.AdmitNode(node), guards, (member_put_op(admitted), Delete(keys.join(node)))):
+        if context.commit(
+            purposes.AdmitNode(node), guards, (member_put_op(admitted), Delete(keys.join_request_key(node)))
+        ):
             context.log_rule(11, "repeat admission" if candidate.unsettled else "admit", node)
             candidate.unsettled = Unsettled(
-                "admission", candidate.peer, coordinator.record.epoch, keys.join(node), known.revision
+                "admission", candidate.peer, coordinator.record.epoch, keys.join_request_key(node), known.revision
             )
 
     @staticmethod
@@ -143,7 +147,9 @@ class AdmissionController:
         """Delete the join request that guards an in-doubt admission transaction, so that it cannot commit late."""
         node = candidate.peer.node
         if purposes.AdmitNode(node) not in context.busy and context.commit(
-            purposes.WithdrawAdmission(node), (Unchanged(keys.join(node), known.revision),), (Delete(keys.join(node)),)
+            purposes.WithdrawAdmission(node),
+            (KeyUnchanged(keys.join_request_key(node), known.revision),),
+            (Delete(keys.join_request_key(node)),),
         ):
             context.log_rule(8, "consume join request", node)
 

@@ -12,9 +12,9 @@ from typing import Generic, TypeVar
 
 from quorate.model import keys
 from quorate.model.base import CorruptData, LocalValue, decode
-from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, Proof
-from quorate.model.cluster.topology import PathsStatus
-from quorate.model.records import Guard, KeyValue, Position, Unchanged, WatchEvent
+from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, StopProof
+from quorate.model.cluster.topology import HeartbeatPathsStatus
+from quorate.model.records import Guard, KeyUnchanged, KeyValue, StorePosition, WatchEvent
 
 T = TypeVar("T")
 
@@ -35,11 +35,11 @@ class AuthorityView:
         """Nodes whose etcd vote is being added or removed. Quorum calculations must hold either way."""
         self.has_light_witness = False
         """True if a light witness is configured: then any voter alone can become a majority (decision 0035)."""
-        self.position = Position(0, 0)
+        self.position = StorePosition(0, 0)
         self.coordinator: Versioned[CoordinatorRecord] | None = None
         self.members: dict[int, Versioned[MemberRecord]] = {}
         self.joins: dict[int, Versioned[JoinRequest]] = {}
-        self.paths: dict[int, Versioned[PathsStatus]] = {}
+        self.paths: dict[int, Versioned[HeartbeatPathsStatus]] = {}
         """Each node's stored report of the peers from which it receives heartbeats, by network."""
         self.listed: dict[int, int] = {}
         """The cluster's nodes, each with the revision of its spec. Evicted nodes are not listed."""
@@ -59,7 +59,7 @@ class AuthorityView:
             setattr(made, name, dict(content) if isinstance(content, dict) else content)
         return made
 
-    def reset(self, position: Position, items: Iterable[KeyValue]) -> None:
+    def reset(self, position: StorePosition, items: Iterable[KeyValue]) -> None:
         """Replace the contents with the result of a full read of the store, unless the view is already newer."""
         if position < self.position:
             return
@@ -70,7 +70,7 @@ class AuthorityView:
             self.update_key(item.key, item.value, item.mod_revision)
         self.position = position
 
-    def apply(self, position: Position, changes: Iterable[WatchEvent]) -> None:
+    def apply(self, position: StorePosition, changes: Iterable[WatchEvent]) -> None:
         """Apply watch events, which are complete up to `position`."""
         for change in changes:
             self.update_key(change.key, change.value, change.mod_revision)
@@ -92,11 +92,11 @@ class AuthorityView:
             self.coordinator = None if value is None else Versioned(decode(value, CoordinatorRecord, key), revision)
         elif key.startswith(keys.MEMBER):
             self._put(self.members, int(key.removeprefix(keys.MEMBER)), key, value, MemberRecord, revision)
-        elif key.startswith(keys.JOIN):
-            self._put(self.joins, int(key.removeprefix(keys.JOIN)), key, value, JoinRequest, revision)
-        elif key.startswith(keys.STATUS) and key.endswith(keys.PATHS):
-            node = int(key.removeprefix(keys.STATUS).removesuffix(keys.PATHS))
-            self._put(self.paths, node, key, value, PathsStatus, revision)
+        elif key.startswith(keys.JOIN_REQUEST):
+            self._put(self.joins, int(key.removeprefix(keys.JOIN_REQUEST)), key, value, JoinRequest, revision)
+        elif key.startswith(keys.STATUS) and key.endswith(keys.HEARTBEAT_PATHS_SUFFIX):
+            node = int(key.removeprefix(keys.STATUS).removesuffix(keys.HEARTBEAT_PATHS_SUFFIX))
+            self._put(self.paths, node, key, value, HeartbeatPathsStatus, revision)
         elif key.startswith(keys.SPEC_NODE):
             node = int(key.removeprefix(keys.SPEC_NODE))
             self.listed.pop(node, None)
@@ -136,9 +136,9 @@ class AuthorityView:
     def eviction_guards(self, node: int) -> tuple[Guard, ...]:
         """Return the guard that makes a transaction fail if the node is evicted before it commits."""
         revision = self.listed.get(node)
-        return () if revision is None else (Unchanged(f"{keys.SPEC_NODE}{node}", revision),)
+        return () if revision is None else (KeyUnchanged(f"{keys.SPEC_NODE}{node}", revision),)
 
-    def recorded_proof(self, node: int, proof: Proof) -> Proof:
+    def recorded_proof(self, node: int, proof: StopProof) -> StopProof:
         """Return the evidence that `node` has stopped, in the form to write to its member record.
 
         During a clean shutdown, `ended` becomes `released`, so that the exit is not recorded as a failure.
@@ -183,5 +183,5 @@ class AuthorityView:
 def _is_authority_key(key: str) -> bool:
     """Return True for the keys that `AuthorityView` caches. Their revisions are retained after a deletion."""
     if key.startswith(keys.STATUS):
-        return key.endswith(keys.PATHS) and key.count("/") == 2
-    return key.startswith((keys.COORDINATOR, keys.MEMBER, keys.JOIN, keys.SPEC_NODE))
+        return key.endswith(keys.HEARTBEAT_PATHS_SUFFIX) and key.count("/") == 2
+    return key.startswith((keys.COORDINATOR, keys.MEMBER, keys.JOIN_REQUEST, keys.SPEC_NODE))

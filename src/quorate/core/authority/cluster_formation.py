@@ -26,8 +26,8 @@ from quorate.core.authority.step_context import (
 )
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.membership import MemberRecord, Proof, SuspicionRecord
-from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged, Write
+from quorate.model.cluster.membership import MemberRecord, StopProof, SuspicionRecord
+from quorate.model.records import CommitResult, Delete, Guard, KeyAbsent, KeyUnchanged, Write
 
 
 class ClusterFormation:
@@ -106,7 +106,7 @@ class ClusterFormation:
             # Too many nodes were declared down recently, so an operator must check first
             # (`core.membership.expulsion_limit`).
             return
-        proof: Proof = attestation.kind if attestation is not None else ""
+        proof: StopProof = attestation.kind if attestation is not None else ""
         if context.has_confirmed_end(peer_of(old.record)):
             proof = "ended"
         allowed = self._forming_condition(context, old=old)
@@ -145,8 +145,8 @@ class ClusterFormation:
             self.unsettled = None
             return
         known = context.view.members.get(unsettled.peer.node)
-        if known is not None and unsettled.guarded_key == keys.member(unsettled.peer.node):
-            guards = (Unchanged(unsettled.guarded_key, known.revision),)
+        if known is not None and unsettled.guarded_key == keys.member_key(unsettled.peer.node):
+            guards = (KeyUnchanged(unsettled.guarded_key, known.revision),)
             if context.commit(purposes.CancelFormCluster(), guards, (member_put_op(known.record),)):
                 context.log_rule(8, "consume forming", known.record.node)
 
@@ -194,8 +194,8 @@ class ClusterFormation:
         if coordinator is None:
             return
         guards = (
-            Unchanged(keys.COORDINATOR, coordinator.revision),
-            Unchanged(keys.member(old.record.node), old.revision),
+            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+            KeyUnchanged(keys.member_key(old.record.node), old.revision),
         )
         if old.record.suspicion is not None:
             if context.commit(purposes.SuspectBeforeForming(old.record.incarnation), guards, ()):
@@ -211,21 +211,21 @@ class ClusterFormation:
             self._adopting = 0
 
     def _commit(
-        self, context: StepContext, old: Versioned[MemberRecord] | None, proof: Proof, boot_id: str, why: str
+        self, context: StepContext, old: Versioned[MemberRecord] | None, proof: StopProof, boot_id: str, why: str
     ) -> None:
         view = context.view
         coordinator = view.coordinator
         guards: list[Guard] = []
         if coordinator is None:
-            guards.append(Absent(keys.COORDINATOR))
+            guards.append(KeyAbsent(keys.COORDINATOR))
         else:
-            guards.append(Unchanged(keys.COORDINATOR, coordinator.revision))
-        guards += [Unchanged(keys.member(node), known.revision) for node, known in view.members.items()]
+            guards.append(KeyUnchanged(keys.COORDINATOR, coordinator.revision))
+        guards += [KeyUnchanged(keys.member_key(node), known.revision) for node, known in view.members.items()]
         # A failed transaction returns only the records that it guarded, so there may be one that this node has not
         # seen. Therefore the guards require that no unseen member record exists. Without them, two nodes that form a
         # new cluster at the same time would both become coordinator.
         named = {context.node, *view.listed} | ({coordinator.record.node} if coordinator is not None else set())
-        guards += [Absent(keys.member(node)) for node in sorted(named - view.members.keys())]
+        guards += [KeyAbsent(keys.member_key(node)) for node in sorted(named - view.members.keys())]
         guards += view.eviction_guards(context.node)
         me = MemberRecord(
             node=context.node,
@@ -242,7 +242,7 @@ class ClusterFormation:
         writes: list[Write] = [
             member_put_op(with_lease_times(me, context.timings.lease_times)),
             coordinator_put_op(context.node, view.epoch + 1, machine_kept_running=machine_kept_running),
-            Delete(keys.join(context.node)),
+            Delete(keys.join_request_key(context.node)),
         ]
         if old is not None and old.record.node != context.node:
             record = old.record
@@ -265,7 +265,7 @@ class ClusterFormation:
         context.log_rule(13, why, context.node)
         if old is not None:
             self.unsettled = Unsettled(
-                "forming", peer_of(old.record), view.epoch, keys.member(old.record.node), old.revision
+                "forming", peer_of(old.record), view.epoch, keys.member_key(old.record.node), old.revision
             )
 
     def handle_outcome(

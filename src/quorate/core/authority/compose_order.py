@@ -14,7 +14,7 @@ from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Order, Peer, Unsettled
 from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
 from quorate.model.base import MutableState
-from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 
 class MembershipTasks(MutableState):
@@ -81,7 +81,7 @@ def build_sentinel_order(
 def _low_rate_peers(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...]:
     """Return the peers that may get fewer heartbeats, because no etcd peer traffic goes to them."""
     voters = context.view.voters | context.view.pending_voters
-    if QUORUM_VOTER in voters:  # any node may have to run this etcd member
+    if QUORUM_RESOURCE_VOTER_ID in voters:  # any node may have to run this etcd member
         return ()
     return tuple(peer for peer in others if not (context.node in voters and peer.node in voters))
 

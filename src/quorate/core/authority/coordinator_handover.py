@@ -13,7 +13,7 @@ from quorate.core.authority.messages import Peer
 from quorate.core.authority.step_context import StepContext, coordinator_put_op
 from quorate.model import keys
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
-from quorate.model.records import Unchanged
+from quorate.model.records import KeyUnchanged
 
 PARTITION_TIMEOUT_FACTOR = 2
 """How long a one-way heartbeat path must last to count as a partition, in suspicion timeouts.
@@ -104,7 +104,7 @@ class CoordinatorHandover:
         if context.now < due:
             context.schedule(due)
             return
-        guards = (Unchanged(keys.COORDINATOR, known.revision), *context.self_member_guard())
+        guards = (KeyUnchanged(keys.COORDINATOR, known.revision), *context.self_member_guard())
         if context.commit(purposes.TakeCoordinatorRole(), guards, (coordinator_put_op(node, epoch + 1),)):
             context.log_rule(12, why, known.record.node)
 
@@ -117,7 +117,10 @@ class CoordinatorHandover:
         The successor may not hear this node, so it might never learn from a heartbeat that the role is free.
         """
         node = successor.record.node
-        guards = (Unchanged(keys.COORDINATOR, known.revision), Unchanged(keys.member(node), successor.revision))
+        guards = (
+            KeyUnchanged(keys.COORDINATOR, known.revision),
+            KeyUnchanged(keys.member_key(node), successor.revision),
+        )
         if context.commit(purposes.TakeCoordinatorRole(), guards, (coordinator_put_op(node, known.record.epoch + 1),)):
             context.log_rule(12, "hand the role over", node)
 

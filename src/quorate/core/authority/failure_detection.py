@@ -25,8 +25,8 @@ from quorate.core.authority.step_context import (
 )
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
-from quorate.model.cluster.membership import MemberRecord, Proof, SuspicionRecord
-from quorate.model.records import CommitResult, Guard, Put, Unchanged
+from quorate.model.cluster.membership import MemberRecord, StopProof, SuspicionRecord
+from quorate.model.records import CommitResult, Guard, KeyUnchanged, Put
 
 SUSPICION_BACKOFF_FACTOR = 1.0
 """Backoff before a peer that cleared a suspicion is suspected again, in multiples of the lease wait.
@@ -252,7 +252,10 @@ class FailureDetector:
         if coordinator is None:
             return
         record, peer = known.record, suspicion.peer
-        guards = (Unchanged(keys.COORDINATOR, coordinator.revision), Unchanged(keys.member(peer.node), known.revision))
+        guards = (
+            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+            KeyUnchanged(keys.member_key(peer.node), known.revision),
+        )
         adoptable = record.suspicion is not None and (record.suspicion.must_leave or not suspicion.must_leave)
         if adoptable:
             if context.commit(purposes.SuspectNode(peer.node), guards, ()):
@@ -282,7 +285,7 @@ class FailureDetector:
         suspicion: Suspicion,
         known: Versioned[MemberRecord],
         context: StepContext,
-        proof: Proof,
+        proof: StopProof,
         *,
         takeover: bool,
     ) -> None:
@@ -307,8 +310,8 @@ class FailureDetector:
         # The declaration must fail if the peer has cleared the suspicion, or if there is a new coordinator. In both
         # cases the peer may have a new lease (rule 7).
         guards: tuple[Guard, ...] = (
-            Unchanged(keys.COORDINATOR, coordinator.revision),
-            Unchanged(keys.member(peer.node), known.revision),
+            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+            KeyUnchanged(keys.member_key(peer.node), known.revision),
         )
         writes: tuple[Put, ...] = (member_put_op(down),)
         if takeover:
@@ -320,7 +323,7 @@ class FailureDetector:
                 "takeover" if takeover else "declaration",
                 peer,
                 coordinator.record.epoch,
-                keys.member(peer.node),
+                keys.member_key(peer.node),
                 known.revision,
             )
 
@@ -346,7 +349,7 @@ class FailureDetector:
         lost = suspicion.peer in silent or context.has_confirmed_end(suspicion.peer) or suspicion.must_leave
         if lost and context.sentinel_confirmed(suspicion.order_serial):
             context.log_rule(8, "repeat declaration", suspicion.peer.node)
-            proof: Proof = "lease_over"
+            proof: StopProof = "lease_over"
             attestation = attestation_of(known.record)
             if context.has_confirmed_end(suspicion.peer):
                 proof = "ended"
@@ -359,7 +362,7 @@ class FailureDetector:
         record = known.record
         if not lost:  # keep the suspicion of a lost node, or others would believe that it is alive
             record = replace(record, suspicion=None)
-        guards = (Unchanged(keys.member(record.node), known.revision),)
+        guards = (KeyUnchanged(keys.member_key(record.node), known.revision),)
         context.commit(purposes.CancelDeclareDown(suspicion.peer.node), guards, (member_put_op(record),))
 
     # ---------------------------------------------------------------- responses

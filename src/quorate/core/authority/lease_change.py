@@ -23,7 +23,7 @@ from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.records import CommitResult, Put, Unchanged
+from quorate.model.records import CommitResult, KeyUnchanged, Put
 
 
 class LeaseTimeAdjuster:
@@ -66,7 +66,7 @@ class LeaseTimeAdjuster:
     @staticmethod
     def _record(context: StepContext, times: LeaseTimes) -> bool:
         me = context.view.members[context.node]
-        guards = (Unchanged(keys.member(context.node), me.revision),)
+        guards = (KeyUnchanged(keys.member_key(context.node), me.revision),)
         return context.commit(purposes.RecordLeaseTimes(), guards, (member_put_op(with_lease_times(me.record, times)),))
 
     def handle_outcome(self, request: Request, outcome: Outcome, incarnation: str) -> None:

@@ -36,9 +36,9 @@ from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.authority.timings import Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
-from quorate.model.cluster.membership import JoinRequest, MemberRecord, Proof
-from quorate.model.cluster.versions import OWN_SOFTWARE
-from quorate.model.records import Absent, Put, Unchanged
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, StopProof
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
+from quorate.model.records import KeyAbsent, KeyUnchanged, Put
 
 RESOURCE_HOST_WAIT_S = 5.0
 """How long a starting node waits for its resource host process before it joins the cluster anyway."""
@@ -88,7 +88,7 @@ class Membership:
         self.left = False
         self.can_host = True
         """True if the resource host is ready. Joining waits for it, because groups can be assigned immediately."""
-        self.software = OWN_SOFTWARE
+        self.software = LOCAL_SOFTWARE_INFO
         """The software that this node runs, as reported in its join request."""
         self.compatible = True
         """True if this release supports the cluster's functional level. If not, the node neither joins nor forms."""
@@ -293,7 +293,7 @@ class Membership:
         self._tasks.handover.resigned_epoch = 0
         self._incarnation_began_at = context.now
 
-    def _declare_self_down(self, context: StepContext, me: Versioned[MemberRecord], end: Proof) -> None:
+    def _declare_self_down(self, context: StepContext, me: Versioned[MemberRecord], end: StopProof) -> None:
         down = MemberRecord(
             node=self.node,
             state="down",
@@ -303,7 +303,7 @@ class Membership:
             at_s=context.wall_s,
             stopped_at_s=self._lease_end(context),
         )
-        guards = (Unchanged(keys.member(self.node), me.revision),)
+        guards = (KeyUnchanged(keys.member_key(self.node), me.revision),)
         if not context.commit(purposes.DeclareSelfDown(), guards, (member_put_op(down),)):
             return
         if end == "lease_over":
@@ -330,9 +330,11 @@ class Membership:
             )
             request = with_lease_times(request, self._lease_change.in_use)
             # Without the guard, a repeated request could arrive after the admission, and would never be deleted.
-            known, key = view.members.get(self.node), keys.member(self.node)
-            not_admitted = Absent(key) if known is None else Unchanged(key, known.revision)
-            context.commit(purposes.RequestJoin(), (not_admitted,), (Put(keys.join(self.node), encode(request)),))
+            known, key = view.members.get(self.node), keys.member_key(self.node)
+            not_admitted = KeyAbsent(key) if known is None else KeyUnchanged(key, known.revision)
+            context.commit(
+                purposes.RequestJoin(), (not_admitted,), (Put(keys.join_request_key(self.node), encode(request)),)
+            )
         formation = self._tasks.formation
         if self.may_form and (self.links_up or formation.unsettled is not None):
             formation.step(context, self.boot_id, self.awaited)

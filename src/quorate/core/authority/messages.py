@@ -12,7 +12,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from quorate.core.authority.timings import LeaseTimes
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 
 
 class Peer(NamedTuple):
@@ -125,7 +125,7 @@ class Heartbeat(NamedTuple):
     (rule 12)."""
     service_age_ms: int = 0
     boot_id: str = ""
-    log: MemberLog | None = None
+    log: RaftLogPosition | None = None
     """The Raft log of the sender's etcd member; None if the sender has no member, or has not read the log yet."""
     log_in_use: bool = False
     """True if the sender's etcd member runs and votes with the log in `log`."""
@@ -161,10 +161,10 @@ class Heard(NamedTuple):
     acknowledged: bool = False
     """True if the peer acknowledged a heartbeat that we sent in this epoch and within the last suspicion time."""
     boot_id: str = ""
-    log: MemberLog | None = None
+    log: RaftLogPosition | None = None
     log_in_use: bool = False
     log_led: bool = False
-    seen_log: MemberLog | None = None
+    seen_log: RaftLogPosition | None = None
     """The newest log of this node's etcd member that the peer has seen, in any incarnation."""
     refuses: bool = False
     """True if the peer has a different machine on record for this node, because a disk image was cloned."""

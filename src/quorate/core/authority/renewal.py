@@ -14,7 +14,7 @@ from quorate.core.authority.step_context import ReadRequest, Request, ResponseOu
 from quorate.model import keys
 from quorate.model.base import decode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
-from quorate.model.records import CommitResult, Delete, Put, StoreSnapshot, Unchanged
+from quorate.model.records import CommitResult, Delete, KeyUnchanged, Put, StoreSnapshot
 
 
 def renew_lease_via_store(context: StepContext, *, leads: bool, proved_at: float) -> None:
@@ -31,7 +31,7 @@ def renew_lease_via_store(context: StepContext, *, leads: bool, proved_at: float
         # it would only delay the takeover: by 2 s and more with a stopped sentinel.
         return
     if suspicion is not None:
-        guards = (Unchanged(keys.member(context.node), me.revision),)
+        guards = (KeyUnchanged(keys.member_key(context.node), me.revision),)
         if context.commit(purposes.ClearSuspicion(), guards, (member_put_op(_unsuspected(me.record)),)):
             context.log_rule(3, "clear suspicion", context.node, f"suspected by node {suspicion.author}")
         return
@@ -46,7 +46,7 @@ def renew_lease_via_store(context: StepContext, *, leads: bool, proved_at: float
     context.schedule(context.now + timings.heartbeat_s / 2)
     if report.now < proved_at:
         return  # the sentinel has not reported the effect of the last renewal yet
-    if context.read(purposes.RenewLease(), (keys.member(context.node), keys.COORDINATOR)):
+    if context.read(purposes.RenewLease(), (keys.member_key(context.node), keys.COORDINATOR)):
         context.log_rule(4 if leads else 3, "renew by reading", context.node)
 
 
@@ -77,7 +77,7 @@ def renewal_from_response(node: int, incarnation: str, request: Request, outcome
     The renewal counts from when the request was sent, because a suspicion may have been recorded before the response
     arrived. `ClearSuspicion` renews the incarnation whose record it wrote, which need not be the current one.
     """
-    key = keys.member(node)
+    key = keys.member_key(node)
     match outcome.result:
         case CommitResult(succeeded=succeeded):
             if not succeeded or isinstance(request, ReadRequest):

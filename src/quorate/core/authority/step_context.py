@@ -14,8 +14,8 @@ from quorate.core.authority.purposes import MembershipPurpose, Purpose
 from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, MutableState, encode, replace
-from quorate.model.cluster.membership import Attestation, CoordinatorRecord, JoinRequest, MemberRecord
-from quorate.model.records import CommitResult, Guard, Put, StoreSnapshot, Unchanged, Write
+from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, PowerOffAttestation
+from quorate.model.records import CommitResult, Guard, KeyUnchanged, Put, StoreSnapshot, Write
 
 RecordWithLease = TypeVar("Timed", MemberRecord, JoinRequest)
 
@@ -176,10 +176,10 @@ class StepContext(MutableState):
         A late write then cannot commit after this node was suspected or declared down (rule 14).
         """
         me = self.view.members.get(self.node)
-        return (Unchanged(keys.member(self.node), me.revision),) if me else ()
+        return (KeyUnchanged(keys.member_key(self.node), me.revision),) if me else ()
 
 
-def attestation_of(record: MemberRecord) -> Attestation | None:
+def attestation_of(record: MemberRecord) -> PowerOffAttestation | None:
     """Return a fence device's or operator's confirmation that the suspected node is powered off, or None."""
     return record.suspicion.attestation if record.state == "up" and record.suspicion is not None else None
 
@@ -196,7 +196,7 @@ def with_lease_times(record: RecordWithLease, times: LeaseTimes) -> RecordWithLe
 
 def member_put_op(record: MemberRecord) -> Put:
     """Return the etcd put operation that stores a node's member record."""
-    return Put(keys.member(record.node), encode(record))
+    return Put(keys.member_key(record.node), encode(record))
 
 
 def coordinator_put_op(node: int, epoch: int, *, machine_kept_running: bool = False) -> Put:

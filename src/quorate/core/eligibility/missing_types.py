@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.model.resources.workload import Reason, ResourceSpec
 
 
@@ -39,10 +39,10 @@ def unreported_type_reason(view: ClusterView, node: int, types: Iterable[str]) -
     return None
 
 
-def type_report(view: ClusterView, node: int) -> TypesStatus:
+def type_report(view: ClusterView, node: int) -> ResourceTypesStatus:
     """Return what a node has last reported about resource types."""
     known = view.types.get(node)
-    return known.record if known is not None else TypesStatus()
+    return known.record if known is not None else ResourceTypesStatus()
 
 
 def is_type_on_any_node(view: ClusterView, name: str) -> bool:

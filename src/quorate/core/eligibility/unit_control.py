@@ -6,13 +6,13 @@ from collections.abc import Iterable
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import instance_node
-from quorate.model.resources.units import UnitState, unit_of
+from quorate.model.resources.units import UnitState, unit_name_of_type
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
 def units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
     """Return the names of the systemd units that the resources `members` run."""
-    return tuple(unit for spec in members if (unit := unit_of(spec.type)))
+    return tuple(unit for spec in members if (unit := unit_name_of_type(spec.type)))
 
 
 def missing_unit_reason(view: ClusterView, node: int, units: Iterable[str]) -> Reason | None:
@@ -28,7 +28,7 @@ def missing_unit_reason(view: ClusterView, node: int, units: Iterable[str]) -> R
 
 def clean_stop_reason(view: ClusterView, spec: ResourceSpec) -> str:
     """Return why a resource's systemd unit needs a proper stop, not just a kill; empty if a kill is enough."""
-    unit = unit_of(spec.type)
+    unit = unit_name_of_type(spec.type)
     reports = view.units.values() if unit else ()
     return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")
 

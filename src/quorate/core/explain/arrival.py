@@ -50,7 +50,7 @@ def placement_cause_of(view: ClusterView, current: Assignment, when: Callable[[f
         return PlacementCause(plain, "", ())
     first = reasons[0]
     if first.code in {"resource_failed_for_good", "cannot_come_online_here"} and current.cause == "resource_failed":
-        node = current.owner if current.phase == "stop" else current.former
+        node = current.owner if current.phase == "stop" else current.previous_owner
         verb = "failed" if first.code == "resource_failed_for_good" else "could not start"
         at = when(_failed_at_s(view, current, node, first.subject))
         clause = f"because resource {first.subject} {verb} on {node_name(view, node)}{at}"

@@ -12,7 +12,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_id
-from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, should_be_online, wants_online
+from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, is_desired_online, should_be_online
 from quorate.model.text.formatting import pluralize
 
 
@@ -48,28 +48,28 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
     state, intent, working = PlacementState(view, wall_s), view.intent(group.id), healthy_instance_nodes(view, group.id)
     waits = decide_instances(state, group, DecisionTime(wall_s)).waits
     asked = requirements_of(state, group, runs=False, room=False)
-    is_short = len(view.instances.get(group.id, ())) < group.copies
+    is_short = len(view.instances.get(group.id, ())) < group.instances
     nodes, possible = [], 0
     for node in sorted(view.nodes):
         instance, rule = instance_id(group.id, node), violated_constraint(state, group, node, asked)
         is_meant = rule is None or rule.code not in {"not_possible_owner", "label_missing"}
         possible += is_meant
         if instance in view.groups and view.owner_is_up(view.assignments[instance].record):
-            is_missing = _is_broken(view, instance) and len(working) < group.copies
+            is_missing = _is_broken(view, instance) and len(working) < group.instances
             why = _describe_instance_problem(view, group, instance, [one for one in waits if one.node == node])
             if is_missing and not why:
                 why = f"the instance on {node_name(view, node)} has failed"
             nodes.append(NodeInstance(node, instance, why, is_missing))
-        elif not wants_online(intent) or node in intent.stopped_on:
+        elif not is_desired_online(intent) or node in intent.stopped_on:
             nodes.append(NodeInstance(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
         elif (found := placement_violation(state, group, node, runs=True)) is not None:
             is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"
             nodes.append(NodeInstance(node, "", format_reason(view, found), is_missing))
         else:
             general = next((format_reason(view, one) for one in waits if not one.node), "an instance is about to start")
-            why = general if is_short else f"{pluralize(group.copies, 'other node')} have the instances"
+            why = general if is_short else f"{pluralize(group.instances, 'other node')} have the instances"
             nodes.append(NodeInstance(node, "", why, is_missing=False))
-    return CloneSummary(tuple(working), min(group.copies, possible), tuple(nodes))
+    return CloneSummary(tuple(working), min(group.instances, possible), tuple(nodes))
 
 
 def _is_broken(view: ClusterView, instance: str) -> bool:

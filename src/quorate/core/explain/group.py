@@ -43,8 +43,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_past_reason, format_reason, node_name, proof_sentence, resource_state_text
 from quorate.model.base import LocalValue
-from quorate.model.messages.message import with_kind
-from quorate.model.resources.clones import stored_id
+from quorate.model.messages.message import with_node_prefix
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import (
     Assignment,
     GroupSpec,
@@ -52,10 +52,10 @@ from quorate.model.resources.workload import (
     Reason,
     ResourceSpec,
     ResourceStatus,
+    is_desired_online,
     should_be_online,
-    wants_online,
 )
-from quorate.model.text.formatting import pluralize, time_span, times
+from quorate.model.text.formatting import format_repeat_count, format_time_span, pluralize
 
 MAX_INSTANCES_EXPLAINED = 3
 """The maximum number of broken instances for which the explanation of a cloned group gives remedies."""
@@ -122,7 +122,7 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     resource_steps: dict[str, tuple[str, ...]] = {}
     parts: dict[str, tuple[str, ...]] = {}
     obstacles, remedies = _obstacles(placement_state, group, assignment, resource_steps, parts)
-    if wants_online(view.intent(group.id)):  # last, because a standby is rarely the reason why a group is down
+    if is_desired_online(view.intent(group.id)):  # last, because a standby is rarely the reason why a group is down
         _explain_replicas(view, group, assignment, obstacles, remedies, of_owner=False)
     next_decisions = pending_decisions_of(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
@@ -176,7 +176,7 @@ def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: De
         [one.why or f"the instance on {node_name(view, one.node)} is starting" for one in lacking],
         list[str](),
     )
-    if not view.resources_of.get(group.id) or not wants_online(view.intent(group.id)):
+    if not view.resources_of.get(group.id) or not is_desired_online(view.intent(group.id)):
         causes, steps = _obstacles(state, group, None, {}, {})
         lacking = []
     for one in lacking[:MAX_INSTANCES_EXPLAINED]:
@@ -212,7 +212,7 @@ def _unique(*steps: str) -> tuple[str, ...]:
 def _why_here(
     view: ClusterView, group: GroupSpec, assignment: Assignment, arrival: PlacementCause, nodes: tuple[NodeRank, ...]
 ) -> tuple[str, ...]:
-    known = {one.reason for one in nodes if not one.owner} | {Reason(code="node_down", node=assignment.former)}
+    known = {one.reason for one in nodes if not one.owner} | {Reason(code="node_down", node=assignment.previous_owner)}
     earlier = "; ".join(format_past_reason(view, reason) for reason in arrival.reasons if reason not in known)
     return _unique(
         arrival.error and f"the error was: {arrival.error}",
@@ -258,7 +258,7 @@ def _obstacles(
     sentences: list[str] = []
     remedies: list[str] = []
     _explain_failed_stops(view, group, assignment, sentences, remedies, resource_steps)
-    if not sentences and not wants_online(view.intent(group.id)):
+    if not sentences and not is_desired_online(view.intent(group.id)):
         return ["it was stopped, or has never been started"], [f"quorate group start {shlex.quote(name)}"]
     _explain_replicas(view, group, assignment, sentences, remedies, of_owner=True)
     if view.authority.coordinator is None:
@@ -310,7 +310,7 @@ def _explain_down_owner(
     waits = fencing_shortfall(view, group.id)
     delay = cold_start_wait(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
     if waits is None and delay is not None and delay.next_check_s is not None:
-        left = time_span(delay.next_check_s - placement_state.wall_s)
+        left = format_time_span(delay.next_check_s - placement_state.wall_s)
         sentences.append(f"it waits up to {left}")
         remedies.append(f"start it now: quorate group start {shlex.quote(name)}")
         remedies += steps_to_bring_node_up(view, delay.waits[0].node, placement_state.wall_s)
@@ -436,7 +436,7 @@ def _explain_failed_stops(
             elif resource.stop_failure_action == "hold" and resource.type != "file_system":
                 steps += (f"or kill its processes: quorate resource set {own} --stop-failure-action end",)
             else:
-                steps += (f"or reboot {with_kind(owner)}: systemctl reboot",)
+                steps += (f"or reboot {with_node_prefix(owner)}: systemctl reboot",)
             sentences.append(sentence)
             remedies += steps
             resource_steps[sentence] = steps
@@ -451,7 +451,7 @@ def _explain_resource(
     *,
     movable: bool,
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    own = shlex.quote(view.resource_name(view.resources[stored_id(resource.id)].record))
+    own = shlex.quote(view.resource_name(view.resources[strip_instance_suffix(resource.id)].record))
     if not should_be_online(resource, view.intent(group.id)):
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
     if state is not None and (why := state.withdrawn) is not None:
@@ -486,7 +486,7 @@ def _explain_resource(
     elif state.exhausted or state.state == "failed":
         steps = (f"fix the error of resource {resource.name}, then run: {start}",)
     if state.retry_at_s:
-        statements.append(f"the next try to start {it} is in {time_span(state.retry_at_s - wall_s)}")
+        statements.append(f"the next try to start {it} is in {format_time_span(state.retry_at_s - wall_s)}")
     if state.exhausted and not resource.critical:
         statements.append(f"{it} is not critical, so the group keeps running without it")
     return tuple(statements), steps
@@ -528,13 +528,17 @@ def _explain_failover_limit(
     if not limit:
         sentences.append("it does not move: its failover limit is 0")
     elif left_s > 0 and placement.best is not None:
-        when = f"it tries the next node in {time_span(left_s)}" if left_s < math.inf else "it does not move again"
+        when = (
+            f"it tries the next node in {format_time_span(left_s)}" if left_s < math.inf else "it does not move again"
+        )
         if set(recent) <= set(assignment.failed_starts):
             sentences.append(f"{when}: it could not start in {pluralize(len(recent) + 1, 'attempt')}")
             resource_steps[sentences[-1]] = ()
         else:
             period = f" within {group.failover_period_h} h" if group.failover_period_h else ""
-            sentences.append(f"{when}: it has failed over {times(len(recent))}{period}, and its limit is {limit}")
+            sentences.append(
+                f"{when}: it has failed over {format_repeat_count(len(recent))}{period}, and its limit is {limit}"
+            )
     elif placement.best is None:
         sentences.append("no other node can take the group")
         against = [reason for reason in placement.against if reason.node != owner]

@@ -7,16 +7,16 @@ import shlex
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, warning
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.probation import check_id_of
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.workload import ResourceSpec, ResourceStatus
 
 
-def check_result(spec: ResourceSpec, status: ResourceStatus) -> CheckResult | None:
+def check_result(spec: ResourceSpec, status: ResourceStatus) -> HealthCheckResult | None:
     """Return the result of the resource's current health check; None if the owner has not reported one."""
     result = status.flags.check
-    return result if result is not None and result.check_id == check_id_of(spec) else None
+    return result if result is not None and result.check_id == health_check_digest(spec) else None
 
 
 def describe_check_state(spec: ResourceSpec, status: ResourceStatus) -> str:
@@ -35,7 +35,9 @@ def describe_check_state(spec: ResourceSpec, status: ResourceStatus) -> str:
 
 def failing_check_remedy(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> str:
     """Return advice for the administrator on how to fix a health check that has never passed."""
-    name = view.resource_name(view.resources[stored_id(spec.id)].record)  # all instances have the same settings
+    name = view.resource_name(
+        view.resources[strip_instance_suffix(spec.id)].record
+    )  # all instances have the same settings
     command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, status)
     if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
         return f"create the user on every node, or choose another one: {command} --health-check-user USER"

@@ -18,7 +18,7 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.model.resources.workload import Assignment, GroupSpec
 
 OWNER_REPORT_TIMEOUT_S: Final = 20.0
@@ -42,7 +42,7 @@ def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) ->
         and view.group_status(current) is None
         and wall_s - current.at_s >= OWNER_REPORT_TIMEOUT_S
     ):
-        owner = with_kind(node_name(view, current.owner))
+        owner = with_node_prefix(node_name(view, current.owner))
         return [f"{owner} does not react; see quorate status there, or reboot {owner}: systemctl reboot"]
     if (
         current.phase == "hold"

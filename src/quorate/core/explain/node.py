@@ -23,7 +23,7 @@ from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.workload import Assignment, GroupSpec
-from quorate.model.text.formatting import join_names, times
+from quorate.model.text.formatting import format_repeat_count, join_names
 
 
 class HostedGroup(LocalValue):
@@ -165,7 +165,9 @@ def _explain_node_state(view: ClusterView, node: int, decision_time: DecisionTim
         node not in view.authority.up()
         and (node_quarantine := quarantine_of(view, node, decision_time.wall_s)) is not None
     ):
-        sentences.append(f"it is in quarantine, because it failed {times(node_quarantine.failures)} within an hour")
+        sentences.append(
+            f"it is in quarantine, because it failed {format_repeat_count(node_quarantine.failures)} within an hour"
+        )
         if is_quarantine_overridden(view, node, decision_time.wall_s):
             sentences.append(
                 "the quorum or a group needs the node, so the cluster admits it in spite of the quarantine"

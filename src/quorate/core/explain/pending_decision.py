@@ -16,9 +16,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
-from quorate.model.resources.clones import instance_node, stored_id
-from quorate.model.resources.workload import GroupSpec, wants_online
-from quorate.model.text.formatting import time_span
+from quorate.model.resources.clones import instance_node, strip_instance_suffix
+from quorate.model.resources.workload import GroupSpec, is_desired_online
+from quorate.model.text.formatting import format_time_span
 
 
 class PendingDecisions(LocalValue):
@@ -34,7 +34,9 @@ def pending_decisions_of(
     placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
 ) -> PendingDecisions:
     """Describe the decisions that the coordinator would make about `group` at `decision_time`, and any delays."""
-    result = decide_group(placement_state, placement_state.view.groups[stored_id(group.id)].record, decision_time)
+    result = decide_group(
+        placement_state, placement_state.view.groups[strip_instance_suffix(group.id)].record, decision_time
+    )
     if node := instance_node(group.id):
         own = tuple(one for one in result.decisions if one.assignment.group == group.id)
         result = DecisionResult(own, tuple(why for why in result.waits if why.node == node))
@@ -50,7 +52,7 @@ def pending_decisions_of(
 def describe_start_delay(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
     """Describe why the group's start is waiting for other groups; empty if it is not waiting."""
     known = view.assignments.get(group.id)
-    if known is None or known.record.phase != "run" or not wants_online(view.intent(group.id)):
+    if known is None or known.record.phase != "run" or not is_desired_online(view.intent(group.id)):
         return ""
     status = view.group_status(known.record)
     if status is not None and any(f.state != "offline" for f in status.resources.values()):
@@ -58,7 +60,7 @@ def describe_start_delay(view: ClusterView, group: GroupSpec, wall_s: float) -> 
     wait = StartOrder(view, wall_s).wait_of(group)
     if wait is None:
         return ""
-    maximum = f" (it waits at most {time_span(wait.until_s - wall_s)} more)" if wait.until_s is not None else ""
+    maximum = f" (it waits at most {format_time_span(wait.until_s - wall_s)} more)" if wait.until_s is not None else ""
     return f"{format_reason(view, wait.reason)}{maximum}"
 
 

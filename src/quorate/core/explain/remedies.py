@@ -24,8 +24,8 @@ from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, MAX_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.messages.message import with_kind
-from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
+from quorate.model.messages.message import with_node_prefix
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_MODELS, QUORUM_RESOURCE_VOTER_ID
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSpec, Reason
 from quorate.model.text.formatting import join_names
@@ -64,9 +64,9 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
     """Return the commands and actions, in order, with which an administrator brings a down node back."""
     name, join_request, steps = node_name(view, node), view.authority.joins.get(node), list[str]()
     if node in view.ending_nodes:
-        return (f"a resource does not stop there; reboot {with_kind(name)}: systemctl reboot",)
+        return (f"a resource does not stop there; reboot {with_node_prefix(name)}: systemctl reboot",)
     if not runs_without_admission(view, node):
-        steps.append(f"start {with_kind(name)} on its machine: systemctl start quorate")
+        steps.append(f"start {with_node_prefix(name)} on its machine: systemctl start quorate")
     if join_request is not None and incompatibility_reason(view, node, join_request.record.software):
         steps.append(version_mismatch_remedy(view, name))
     elif is_admission_refused(view, node, wall_s):
@@ -74,14 +74,14 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
     elif join_request is not None and is_blocked_from_joining(view, node):
         port = view.nodes[node].record.heartbeat_port
         steps.append(
-            f"open UDP port {port} in the firewalls of {with_kind(name)} and the other nodes, and between them"
+            f"open UDP port {port} in the firewalls of {with_node_prefix(name)} and the other nodes, and between them"
         )
     elif join_request is not None:
-        wait = f"wait up to 10 s: the cluster will admit {with_kind(name)}"
-        steps.append(f"{wait}; if not, look on {with_kind(name)}: quorate status")
+        wait = f"wait up to 10 s: the cluster will admit {with_node_prefix(name)}"
+        steps.append(f"{wait}; if not, look on {with_node_prefix(name)}: quorate status")
     elif not steps:
         steps.append(
-            f"{with_kind(name)} runs but has not asked to be admitted; find the reason on {with_kind(name)}: "
+            f"{with_node_prefix(name)} runs but has not asked to be admitted; find the reason on {with_node_prefix(name)}: "
             "quorate status"
         )
     return tuple(steps)
@@ -89,7 +89,7 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
 
 def version_mismatch_remedy(view: ClusterView, name: str) -> str:
     """Return advice on which Quorate version to install on the node `name`, so that the cluster can admit it."""
-    text = f"install the same version of Quorate on {with_kind(name)} as on the other nodes"
+    text = f"install the same version of Quorate on {with_node_prefix(name)} as on the other nodes"
     return f"{text}: {version}" if (version := version_to_install(view)) else text
 
 
@@ -129,26 +129,29 @@ def _steps_on_node(
     closed = [known.name for known in members if known.possible_owners and node not in known.possible_owners]
     if closed:
         steps.append(
-            f"add {with_kind(name)} to the possible owners of resource{'s'[: len(closed) - 1]} {' and '.join(closed)}"
+            f"add {with_node_prefix(name)} to the possible owners of resource{'s'[: len(closed) - 1]} {' and '.join(closed)}"
         )
     remaining_obstacle = violated_constraint(placement_state, group, node, requirements)
     if remaining_obstacle is None:
         return steps
     if remaining_obstacle.code in {"unit_missing", "type_missing"}:
         kind = "systemd unit" if remaining_obstacle.code == "unit_missing" else "resource type"
-        return [*steps, f"install the {kind} {remaining_obstacle.subject} on {with_kind(name)}"]
+        return [*steps, f"install the {kind} {remaining_obstacle.subject} on {with_node_prefix(name)}"]
     if remaining_obstacle.code == "label_missing":
-        return [*steps, f"add {remaining_obstacle.subject} to the labels of {with_kind(name)}"]
+        return [*steps, f"add {remaining_obstacle.subject} to the labels of {with_node_prefix(name)}"]
     if remaining_obstacle.code == "no_replica":
         more = f"quorate resource set {full_name(group.name, remaining_obstacle.subject)!r} --standbys NUMBER"
-        return [*steps, f"let more nodes have a replica, also {with_kind(name)}: {more}"]
+        return [*steps, f"let more nodes have a replica, also {with_node_prefix(name)}: {more}"]
     lacking = missing_capacity(placement_state, group, node)
     too_small = any(
         group.demand[quantity] > placement_state.spec(node).capacity.get(quantity, 0) for quantity in lacking
     )
     if remaining_obstacle.code != "lacks_capacity" or too_small:
         return []
-    return [*steps, f"move other groups away from {with_kind(name)}, because it has too little {' and '.join(lacking)}"]
+    return [
+        *steps,
+        f"move other groups away from {with_node_prefix(name)}, because it has too little {' and '.join(lacking)}",
+    ]
 
 
 def step_to_end_maintenance(view: ClusterView, group: GroupSpec, owner: int, wall_s: float) -> str:
@@ -163,12 +166,12 @@ def step_to_end_maintenance(view: ClusterView, group: GroupSpec, owner: int, wal
 def steps_to_restore_votes(view: ClusterView, wall_s: float, without: int = -1) -> str:
     """Return advice on bringing all down voters back; empty if all are up. The voter `without` is ignored."""
     now = quorum_summary(view)
-    missing = sorted(now.voters - now.up - {without, QUORUM_VOTER})
+    missing = sorted(now.voters - now.up - {without, QUORUM_RESOURCE_VOTER_ID})
     off = _nodes_to_start(view, missing, wall_s)
     steps = [f"start {_names(view, off)}"] if off else []
     if others := [n for n in missing if n not in off]:
         steps.append(f"solve the reported problem of {_names(view, others)}")
-    if QUORUM_VOTER in now.voters - now.up:
+    if QUORUM_RESOURCE_VOTER_ID in now.voters - now.up:
         steps.append("bring the quorum storage back: quorate quorum show")
     return "; ".join(steps)
 
@@ -184,9 +187,9 @@ def steps_to_restore_majority(view: ClusterView) -> str:
     Without quorum the cache is stale, so a voter that is listed as down may already be running.
     """
     now = quorum_summary(view)
-    missing = sorted(now.voters - now.up - {QUORUM_VOTER})
+    missing = sorted(now.voters - now.up - {QUORUM_RESOURCE_VOTER_ID})
     steps = [f"start {_names(view, missing)}; on a node that already runs, see: quorate status"] if missing else []
-    if QUORUM_VOTER in now.voters - now.up:
+    if QUORUM_RESOURCE_VOTER_ID in now.voters - now.up:
         steps.append("bring the quorum storage back: quorate quorum show")
     return "; ".join(steps)
 
@@ -217,7 +220,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
     spec, voters = view.quorum_spec, view.authority.voters
     if spec.model == "disk_only":
         return "let the nodes vote, too: quorate quorum set node_and_disk_majority"
-    if spec.model in MEMBER_MODELS and not spec.votes:
+    if spec.model in QUORUM_RESOURCE_MODELS and not spec.votes:
         return "wait until the quorum resource votes; if it does not, find the reason: quorate quorum show"
     maximum = LIGHT_WITNESS_VOTERS if spec.model == "light_witness" else MAX_VOTERS
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]
@@ -246,4 +249,4 @@ def _wait_for_vote(who: str) -> str:
 
 def _names(view: ClusterView, voters: list[int]) -> str:
     names = join_names([voter_name(view, voter) for voter in voters])
-    return with_kind(names) if len(voters) == 1 else f"nodes {names}"
+    return with_node_prefix(names) if len(voters) == 1 else f"nodes {names}"

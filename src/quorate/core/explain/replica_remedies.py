@@ -16,7 +16,7 @@ from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.replication.choice import missing_reports, without_never_primary
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
-from quorate.model.resources.database_jobs import DATABASE_TYPE
+from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
@@ -63,7 +63,7 @@ def missing_replica_remedies(view: ClusterView, group: GroupSpec, assignment: As
         begin = (
             "if no node has the data any more, restore a backup into the data directory of one node, and begin again"
         )
-        if found.spec.type == DATABASE_TYPE:
+        if found.spec.type == POSTGRESQL_TYPE:
             steps.append(f"if no node has the data any more, restore them: quorate postgresql restore {group.name!r}")
             begin = "or begin again with an empty database"
         steps.append(

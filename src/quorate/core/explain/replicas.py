@@ -20,8 +20,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import (
-    AGENT_TYPES,
-    NO_DETAILS,
+    EMPTY_REPLICA_DETAILS,
+    REPLICATED_OCF_TYPE_PREFIX,
     BackupTimes,
     CommitQuorum,
     Lag,
@@ -69,7 +69,7 @@ def describe_replicas(view: ClusterView, group: str) -> ReplicationDescription |
     lags = statuses[current.owner].details.lags if current.owner in statuses and is_primary_running(view, spec) else {}
 
     def describe(node: int) -> ReplicaDescription:
-        name, details = node_name(view, node), statuses[node].details if node in statuses else NO_DETAILS
+        name, details = node_name(view, node), statuses[node].details if node in statuses else EMPTY_REPLICA_DETAILS
         role = _role(view, spec, current, record.record, node)
         return ReplicaDescription(
             node=name,
@@ -172,7 +172,7 @@ def _role(
 def _describe_durability(view: ClusterView, spec: ResourceSpec, current: Assignment, setting: CommitQuorum) -> str:
     if current.phase == "choose":
         return "the cluster is choosing a primary, so no change is accepted"
-    if spec.type.startswith(AGENT_TYPES):
+    if spec.type.startswith(REPLICATED_OCF_TYPE_PREFIX):
         return "an OCF agent replicates the changes, so they are only as safe as this agent makes them"
     owner = node_label(view, current.owner)
     if blocked_commits(view, spec) is not None or len(setting.members) < setting.copies:

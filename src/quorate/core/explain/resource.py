@@ -27,7 +27,7 @@ from quorate.model.resources.workload import (
     ResourceStatus,
     should_be_online,
 )
-from quorate.model.text.formatting import pluralize, time_span, times
+from quorate.model.text.formatting import format_repeat_count, format_time_span, pluralize
 
 
 class ResourceExplanation(LocalValue):
@@ -192,7 +192,7 @@ def _describe_waits(
     if state is not None and state.restart_at_s:
         sentences.append(f"it waits for {describe_next_restart(resource, state, decision_time.wall_s)}")
     if state is not None and state.retry_at_s:
-        sentences.append(f"the next try is in {time_span(state.retry_at_s - decision_time.wall_s)}")
+        sentences.append(f"the next try is in {format_time_span(state.retry_at_s - decision_time.wall_s)}")
     if state is not None and state.exhausted:
         remedies.append(f"fix the error, then run: quorate resource start {shlex.quote(view.resource_name(resource))}")
     return sentences
@@ -201,7 +201,7 @@ def _describe_waits(
 def describe_next_restart(resource: ResourceSpec, state: ResourceStatus, wall_s: float) -> str:
     """Return which restart of a failed resource is next, and when it is due."""
     left_s = max(state.restart_at_s - wall_s, 0)
-    return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {time_span(left_s)}"
+    return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {format_time_span(left_s)}"
 
 
 def _describe_restart_policy(
@@ -210,14 +210,16 @@ def _describe_restart_policy(
     sentences: list[str] = []
     spent = state.restarts if state is not None else 0
     left = max(resource.restart_threshold - spent, 0)
-    period = f" within {time_span(resource.restart_period_ms / 1000)}" if resource.restart_period_ms else ""
+    period = f" within {format_time_span(resource.restart_period_ms / 1000)}" if resource.restart_period_ms else ""
     if resource.restart_action == 0:
         sentences.append("the cluster does not restart it, because its restart_action forbids that")
     elif (state is not None and state.exhausted) or not left:
         sentences.append("no restarts are left on this node")
     else:
         rest = f"; {left} of these restarts {'is' if left == 1 else 'are'} left" if spent else ""
-        sentences.append(f"it is restarted on its node, at most {times(resource.restart_threshold)}{period}{rest}")
+        sentences.append(
+            f"it is restarted on its node, at most {format_repeat_count(resource.restart_threshold)}{period}{rest}"
+        )
     if not resource.critical:
         sentences.append("it is not critical, so the group keeps running without it")
     elif is_clone_instance(resource.id):
@@ -230,7 +232,7 @@ def _describe_restart_policy(
         sentences.append("the group stays, because the restart_action of the resource allows no failover")
     if resource.restart_action and resource.retry_period_on_failure_ms != NEVER_MS:
         first_s, max_s = retry_backoff_s(resource, 0), resource.retry_period_on_failure_ms / 1000
-        first, maximum = time_span(first_s), time_span(max_s)
+        first, maximum = format_time_span(first_s), format_time_span(max_s)
         pauses = f"after {first}, and in the end every {maximum}" if first_s < max_s else f"every {maximum}"
         sentences.append(f"while it is down, the cluster tries again {pauses}")
     return sentences
@@ -242,7 +244,7 @@ def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
     if left_s == math.inf:
         return "the group stays, because it has reached its failover limit"
     if left_s > 0:
-        return f"the group has reached its failover limit, so it moves in {time_span(left_s)} at the earliest"
+        return f"the group has reached its failover limit, so it moves in {format_time_span(left_s)} at the earliest"
     return "after that, the group moves to another node, if one can take it"
 
 

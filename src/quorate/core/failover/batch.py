@@ -16,7 +16,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.clones import stored_id
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import GroupIntent
 
 
@@ -59,7 +59,7 @@ def decide_batch(
             if decision.removes:
                 placement_state.occupancy.put(other, None)
             else:
-                placement_state.apply_assignment(view.groups[stored_id(other)].record, decision.assignment)
+                placement_state.apply_assignment(view.groups[strip_instance_suffix(other)].record, decision.assignment)
         if result.room_on_node:
             placement_state.reserve_capacity(view.groups[group].record, result.room_on_node)
     return DecisionBatch(tuple(made.values()), results, frozenset(postponed))

@@ -30,8 +30,8 @@ from quorate.core.view.clones import dependent_group_names, healthy_instance_nod
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
-from quorate.model.resources.clones import instance_id, stored_id
-from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Reason, wants_online
+from quorate.model.resources.clones import instance_id, strip_instance_suffix
+from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Reason, is_desired_online
 
 
 def decide_instances(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
@@ -80,7 +80,7 @@ class _ClonePlanner:
             time,
         )
         self._intent = state.view.intent(group.id)
-        self._free = group.copies - sum(may_be_active(state.view, current) for current in assignments)
+        self._free = group.instances - sum(may_be_active(state.view, current) for current in assignments)
         self._made: dict[int, Decision] = {}
         self._waits: list[Reason] = []
         self._checks_s: list[float] = []
@@ -88,7 +88,7 @@ class _ClonePlanner:
     def result(self) -> DecisionResult:
         """Decide which instances of the cloned group to stop, and on which nodes to start new ones."""
         view, wall_s = self._view, self._time.wall_s
-        is_wanted = wants_online(self._intent)
+        is_wanted = is_desired_online(self._intent)
         pause = (
             (maintenance_reason(view, self._group.id, 0, wall_s) or self._cold_start_blocker()) if is_wanted else None
         )
@@ -159,7 +159,7 @@ class _ClonePlanner:
         is_kept = (
             current.cause == "resource_failed"
             and current.clear_failures == self._intent.clear_failures
-            and wants_online(self._intent)
+            and is_desired_online(self._intent)
             and self._view.owner_is_up(current)
             and (barred is None or barred.code not in EVACUATION_CODES)
             and self._time.wall_s < until_s
@@ -209,8 +209,8 @@ class _ClonePlanner:
         view = self._view
         if self._free < 0:
             order = sorted(running, key=self._keep_priority)
-            for current in order[: min(-self._free, max(0, len(running) - self._group.copies))]:
-                self._end(current, Reason(code="copy_surplus", detail=str(self._group.copies)))
+            for current in order[: min(-self._free, max(0, len(running) - self._group.instances))]:
+                self._end(current, Reason(code="copy_surplus", detail=str(self._group.instances)))
             return
         tried = sum(now.cause == "resource_failed" for now in self._assignments)
         for current in running if spare else ():
@@ -253,7 +253,9 @@ def instance_stop_blocker(view: ClusterView, current: Assignment, why: Reason) -
         return None
     if needing := dependent_group_names(view, current.group):
         return Reason(code="copy_needed", node=current.owner, subject=", ".join(needing))
-    is_last = why.code != "copy_stopped" and healthy_instance_nodes(view, stored_id(current.group)) == [current.owner]
+    is_last = why.code != "copy_stopped" and healthy_instance_nodes(view, strip_instance_suffix(current.group)) == [
+        current.owner
+    ]
     return Reason(code="last_copy", node=current.owner) if is_last and why.code not in _FINAL else None
 
 
@@ -270,7 +272,7 @@ def move_to_required_instances(
     node is better, the group stays.
     """
     view = placement_state.view
-    why = instance_obstacle(view, group, current.owner) if wants_online(view.intent(group.id)) else None
+    why = instance_obstacle(view, group, current.owner) if is_desired_online(view.intent(group.id)) else None
     if why is None or why.code == "copy_starts":
         return None
     if group.locked_from_moving:

@@ -10,12 +10,12 @@ node has formed the cluster.
 from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.cluster.membership import FormingRecord
+from quorate.model.cluster.membership import ClusterFormationRecord
 
 CLEAN_STOP_PROOFS = frozenset({"released", "ended"})
 
 
-def build_formation_record(view: ClusterView, node: int, wall_s: float) -> FormingRecord | None:
+def build_formation_record(view: ClusterView, node: int, wall_s: float) -> ClusterFormationRecord | None:
     """Build the record that says when this coordinator formed the cluster and which nodes may come back.
 
     Return None if this coordinator did not form the cluster, or if the record exists already.
@@ -36,6 +36,6 @@ def build_formation_record(view: ClusterView, node: int, wall_s: float) -> Formi
     clean = {"ended"} if was_up else CLEAN_STOP_PROOFS
     expected_nodes = tuple(other for other, known in others.items() if other in was_up or known.record.proof in clean)
     record = coordinator.record
-    return FormingRecord(
+    return ClusterFormationRecord(
         epoch=record.epoch, at_s=wall_s, expected_nodes=expected_nodes, machine_kept_running=record.machine_kept_running
     )

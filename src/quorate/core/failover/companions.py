@@ -19,7 +19,7 @@ from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
-from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason, is_desired_online
 
 RECHECK_INTERVAL_S: Final = 30.0
 MoveDecider = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
@@ -70,7 +70,7 @@ def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[G
         return []
     view, found = state.view, [group]
     owned = (own for own, known in sorted(view.assignments.items()) if known.record.owner == owner)
-    others = [view.groups[own].record for own in owned if own in view.groups and wants_online(view.intent(own))]
+    others = [view.groups[own].record for own in owned if own in view.groups and is_desired_online(view.intent(own))]
     for one in found:  # the list grows
         names = set(map(str.casefold, one.affinity_class_names))
         found += [o for o in others if names & set(map(str.casefold, o.affinity_class_names)) and o not in found]

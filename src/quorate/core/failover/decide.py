@@ -61,7 +61,14 @@ from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
-from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, is_as_desired, wants_online
+from quorate.model.resources.workload import (
+    Assignment,
+    GroupSpec,
+    GroupStatus,
+    Reason,
+    is_desired_online,
+    is_in_desired_state,
+)
 
 
 def decide_group(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
@@ -119,11 +126,13 @@ def _decide_placed_group(
     may_follow = group.needs_copy_of and _resource_lock(view, group, status) is None
     if may_follow and (found := move_to_required_instances(placement_state, group, current, decision_time)) is not None:
         return found
-    if status is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), status):
+    if status is None or not is_in_desired_state(
+        view.resources_of.get(group.id, {}).values(), view.intent(group.id), status
+    ):
         return NO_CHANGE
     if current.returns_to or current.failed_starts:
         return finish_successful_move(current)
-    if not wants_online(view.intent(group.id)) or _resource_lock(view, group, status) is not None:
+    if not is_desired_online(view.intent(group.id)) or _resource_lock(view, group, status) is not None:
         return NO_CHANGE
     return (
         move_off_failing_node(placement_state, group, current, decision_time)

@@ -6,7 +6,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import ReplicationRecord
-from quorate.model.resources.workload import Assignment, GroupSpec, Move, Phase, Reason
+from quorate.model.resources.workload import Assignment, AssignmentPhase, GroupMoveRequest, GroupSpec, Reason
 
 
 class PrimaryChange(LocalValue):
@@ -20,7 +20,7 @@ class Decision(LocalValue):
     """The coordinator's decision about a group: its new assignment, and any move request that this completes."""
 
     assignment: Assignment
-    finishes_move: Move | None = None
+    finishes_move: GroupMoveRequest | None = None
     guarded_nodes: tuple[int, ...] = ()
     """The nodes whose member records guard the transaction. It must fail if one of them was suspected, declared down
     or admitted again since the decision."""
@@ -52,7 +52,9 @@ def incarnation_of(view: ClusterView, node: int) -> str:
     return known.record.incarnation if known else ""
 
 
-def assignment_result(made: Assignment, *guarded_nodes: int, finishes_move: Move | None = None) -> DecisionResult:
+def assignment_result(
+    made: Assignment, *guarded_nodes: int, finishes_move: GroupMoveRequest | None = None
+) -> DecisionResult:
     """Wrap the single new group assignment `made` in a `DecisionResult`."""
     return DecisionResult((Decision(made, finishes_move, tuple(dict.fromkeys(guarded_nodes))),))
 
@@ -64,7 +66,7 @@ def first_assignment(
     reasons: tuple[Reason, ...],
     decision_time: DecisionTime,
     *,
-    phase: Phase = "run",
+    phase: AssignmentPhase = "run",
 ) -> Assignment:
     """Return the first assignment of a group.
 
@@ -93,7 +95,7 @@ def run_assignment(
     reasons: tuple[Reason, ...],
     decision_time: DecisionTime,
     *,
-    phase: Phase = "run",
+    phase: AssignmentPhase = "run",
 ) -> Assignment:
     """Build the assignment record that tells the node `owner` to run the group."""
     asked = view.intent(current.group).clear_failures
@@ -110,7 +112,7 @@ def run_assignment(
         clear_failures=asked,
         at_s=decision_time.wall_s,
         drained_from=current.drained_from,
-        former=current.owner,
+        previous_owner=current.owner,
         no_failback_to=current.no_failback_to,
     )
 

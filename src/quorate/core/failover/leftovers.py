@@ -9,8 +9,8 @@ from quorate.core.eligibility.unit_control import clean_stop_reason
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.resources.agents import is_agent
-from quorate.model.resources.clones import instance_id, stored_id
+from quorate.model.resources.agents import is_ocf_agent_type
+from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 DISK_TYPES: Final = frozenset({"file_system", "lvm_volume_group", "replicated_disk"})
@@ -36,7 +36,7 @@ def may_use_disk(view: ClusterView, group: str) -> bool:
 
     An agent can use the files of any group, but only agents of the same group stop in dependency order.
     """
-    agents = {own for own, spec in view.resources_of.get(group, {}).items() if is_agent(spec.type)}
+    agents = {own for own, spec in view.resources_of.get(group, {}).items() if is_ocf_agent_type(spec.type)}
     return not disk_resources(view) <= agents
 
 
@@ -46,10 +46,10 @@ def resources_to_probe(view: ClusterView, node: int, started: Sequence[str], wal
     `started` are the resources that the node has started and never stopped, including deleted ones. Only these may be
     stopped, and they come first. Any other was started outside the cluster, perhaps on purpose.
     """
-    agents = (resource for resource, known in view.stored_resources.items() if is_agent(known.record.type))
+    agents = (resource for resource, known in view.stored_resources.items() if is_ocf_agent_type(known.record.type))
     found: dict[str, bool] = {}
     for resource in (*started, *agents):
-        known = view.resources.get(resource) or view.resources.get(stored_id(resource))
+        known = view.resources.get(resource) or view.resources.get(strip_instance_suffix(resource))
         if known is None:
             found[resource] = find_maintenance(view, "", node, wall_s) is None
         elif not _belongs_on(view, known.record, node):
@@ -68,7 +68,7 @@ def misplaced_resources(view: ClusterView) -> list[tuple[ResourceSpec, int, str]
 
 
 def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    if instance_id(stored_id(spec.group), node) in view.assignments:
+    if instance_id(strip_instance_suffix(spec.group), node) in view.assignments:
         return True  # the clone instance starts or stops it
     known = view.assignments.get(spec.group)
     return known is not None and known.record.owner == node and should_be_online(spec, view.intent(spec.group))

@@ -13,7 +13,7 @@ from quorate.core.group_run.restart_policy import FIRST_RETRY_DELAY_S, retry_bac
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, GroupStatus, Reason, wants_online
+from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, GroupStatus, Reason, is_desired_online
 
 MAX_BACKOFF_STEPS: Final = 32
 """How many failovers beyond the limit are remembered. More would not lengthen the backoff."""
@@ -21,7 +21,7 @@ MAX_BACKOFF_STEPS: Final = 32
 
 def requested_failover_reason(status: GroupStatus | None, intent: GroupIntent) -> Reason | None:
     """Return the owner's reason for requesting a failover; None if there is none, or a user has cleared it."""
-    is_valid = status is not None and status.clear_failures == intent.clear_failures and wants_online(intent)
+    is_valid = status is not None and status.clear_failures == intent.clear_failures and is_desired_online(intent)
     return status.gives_up if status is not None and is_valid else None
 
 

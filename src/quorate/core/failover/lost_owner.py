@@ -17,7 +17,7 @@ from quorate.core.network.discovery import timings_of
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason, is_desired_online
 
 ADMISSION_TIMEOUT_S: Final = 10.0
 """Seconds after which groups stop waiting for a node that asks to be admitted.
@@ -32,7 +32,7 @@ def decide_after_owner_loss(
     """Decide which node gets a group whose owner was lost, and whether the group starts there."""
     view = placement_state.view
     intent = view.intent(group.id)
-    wanted = wants_online(intent)
+    wanted = is_desired_online(intent)
     cold = _is_cold_start(placement_state, group)
     by_hand = cold and _requested_since_forming(placement_state, group)
     if wanted and (waits := cold_start_wait(placement_state, group, current, decision_time)) is not None:

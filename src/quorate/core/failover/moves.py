@@ -26,16 +26,20 @@ from quorate.model.resources.workload import (
     FAILED_STATES,
     STOPPED_STATES,
     Assignment,
+    GroupMoveRequest,
     GroupSpec,
-    Move,
     Reason,
+    is_desired_online,
     should_be_online,
-    wants_online,
 )
 
 
 def decide_move(
-    placement_state: PlacementState, group: GroupSpec, current: Assignment, move: Move, decision_time: DecisionTime
+    placement_state: PlacementState,
+    group: GroupSpec,
+    current: Assignment,
+    move: GroupMoveRequest,
+    decision_time: DecisionTime,
 ) -> DecisionResult:
     """Start a requested move, refuse it, or queue it."""
     view = placement_state.view
@@ -100,7 +104,7 @@ def move_off_unsuitable_owner(
     status = view.group_status(current)
     if status is None or any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
-    if not wants_online(view.intent(group.id)):
+    if not is_desired_online(view.intent(group.id)):
         return None
     why = violated_constraint(
         placement_state, group, current.owner, requirements_of(placement_state, group, runs=False, room=False)
@@ -116,12 +120,12 @@ def move_off_unsuitable_owner(
     return assignment_result(made, current.owner, best.node)
 
 
-def _finish_without_move(current: Assignment, move: Move, reasons: tuple[Reason, ...]) -> DecisionResult:
+def _finish_without_move(current: Assignment, move: GroupMoveRequest, reasons: tuple[Reason, ...]) -> DecisionResult:
     return assignment_result(replace(current, reasons=(*current.reasons, *reasons)), current.owner, finishes_move=move)
 
 
 def cancel_move(
-    placement_state: PlacementState, current: Assignment, move: Move, decision_time: DecisionTime
+    placement_state: PlacementState, current: Assignment, move: GroupMoveRequest, decision_time: DecisionTime
 ) -> DecisionResult:
     """Cancel a move that has begun: the group starts again on the node on which it is stopping."""
     why = Reason(code="move_cancelled", subject=move.author, detail=move.reason)

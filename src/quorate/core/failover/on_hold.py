@@ -14,7 +14,7 @@ from quorate.core.placement.choose import choose_node
 from quorate.core.placement.preemption import plan_preemption
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, wants_online
+from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, is_desired_online
 
 HOLD_SETTING_CODES: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
 """Reason codes of settings that keep a group stopped (on hold) until a user starts it."""
@@ -52,7 +52,7 @@ def decide_held_group(
     """Release a group from hold (kept stopped) as soon as a node can take it and no setting forbids its start."""
     view = placement_state.view
     intent = view.intent(group.id)
-    if not wants_online(intent):
+    if not is_desired_online(intent):
         return assignment_result(
             run_assignment(view, current, current.owner, "released", (Reason(code="not_wanted"),), decision_time),
             current.owner,

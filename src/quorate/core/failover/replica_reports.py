@@ -11,7 +11,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
-from quorate.model.resources.replication import Position, ReplicaStatus, ReplicationRecord
+from quorate.model.resources.replication import ReplicaStatus, ReplicationPosition, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 REPORT_TIMEOUT_S: Final = 30.0
@@ -31,7 +31,7 @@ class ReplicaReports(LocalValue, kw_only=True):
 
     spec: ResourceSpec
     record: ReplicationRecord
-    positions: Mapping[int, Position]
+    positions: Mapping[int, ReplicationPosition]
     missing: tuple[MissingReports, ...]
     """The reports that are missing before a primary with every acknowledged change can be chosen."""
 

@@ -13,12 +13,12 @@ from typing import Final
 from quorate.core.eligibility.unit_control import clean_stop_reason
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
-from quorate.model.cluster.membership import Proof
+from quorate.model.cluster.membership import StopProof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel
-from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, drbd_device_path
 from quorate.model.resources.workload import ResourceSpec
 
-PROOF_STRENGTH: Final[dict[Proof, int]] = {
+PROOF_STRENGTH: Final[dict[StopProof, int]] = {
     "": 0,
     "lease_over": 0,
     "watchdog": 1,
@@ -36,11 +36,11 @@ class FencingShortfall(LocalValue):
     """A lost node whose evidence of having stopped (`proof`) is weaker than the required proof level."""
 
     node: int
-    proof: Proof
+    proof: StopProof
     required_proof_level: ProofLevel
 
 
-def meets_proof_level(proof: Proof, level: ProofLevel) -> bool:
+def meets_proof_level(proof: StopProof, level: ProofLevel) -> bool:
     """Return True if `proof`, the evidence that a node has stopped, meets the proof level `level`."""
     return PROOF_STRENGTH[proof] >= PROOF_LEVELS.index(level)
 
@@ -54,7 +54,8 @@ def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
 
 def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:
     return spec.type == "file_system" and any(
-        one.type == REPLICATED_DISK and spec.properties.get("device") == device_of(one.properties.get("minor"))
+        one.type == REPLICATED_DISK_TYPE
+        and spec.properties.get("device") == drbd_device_path(one.properties.get("minor"))
         for one in view.resources_of.get(spec.group, {}).values()
     )
 

@@ -1,7 +1,7 @@
 """Decide which nodes must be fenced, which node calls the fence agents, and with which devices in which order.
 
 A node is fenced only after the suspicion that it is down was committed to its member record (design §4 rule 10,
-decision 0061). The node that wrote the suspicion calls the fence agents (`node.tasks.fencing`), and so does the
+decision 0061). The node that wrote the suspicion calls the fence agents (`node.tasks.fencing_history_key`), and so does the
 coordinator, in case that node is lost. Fencing a node twice does no harm.
 """
 
@@ -17,8 +17,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice, FenceHistory
-from quorate.model.cluster.membership import Attestation, MemberRecord
-from quorate.model.records import Guard, Put, Unchanged, guard
+from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
+from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 MAX_RECORDED_FENCE_ATTEMPTS: Final = 20
 """The number of fence attempts that are kept for each node."""
@@ -127,23 +127,23 @@ def fencing_transaction(
     if not is_still_target(view, target):
         return (), ()
     known = view.authority.members[target.node]
-    suspicion, attestation = known.record.suspicion, Attestation(kind="fenced", by=by, at=at)
+    suspicion, attestation = known.record.suspicion, PowerOffAttestation(kind="fenced", by=by, at=at)
     if suspicion is None:
         new_record = replace(known.record, proof="fenced", attestation=attestation)
     else:
         new_record = replace(known.record, suspicion=replace(suspicion, attestation=attestation))
-    key = keys.member(target.node)
-    return (Unchanged(key, known.revision),), (Put(key, encode(new_record)),)
+    key = keys.member_key(target.node)
+    return (KeyUnchanged(key, known.revision),), (Put(key, encode(new_record)),)
 
 
 def fence_attempt_transaction(
     view: ClusterView, node: int, attempt: FenceAttempt
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that adds a fence attempt to the node's history."""
-    key, known = keys.fencing(node), view.fence_histories.get(node)
+    key, known = keys.fencing_history_key(node), view.fence_histories.get(node)
     previous = known.record.attempts if known is not None else ()
     made = FenceHistory(attempts=(*previous, attempt)[-MAX_RECORDED_FENCE_ATTEMPTS:])
-    before: Guard = guard(key, known)
+    before: Guard = unchanged_guard(key, known)
     return (before, *view.authority.eviction_guards(node)), (Put(key, encode(made)),)
 
 

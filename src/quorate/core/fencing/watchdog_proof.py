@@ -15,7 +15,7 @@ from quorate.core.fencing.required_proof import fencing_shortfall, groups_awaiti
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import Guard, Put, Unchanged
+from quorate.model.records import Guard, KeyUnchanged, Put
 
 Transaction = tuple[tuple[Guard, ...], tuple[Put, ...]]
 
@@ -61,8 +61,8 @@ class WatchdogTimers:
                 later.append(due)
                 continue
             known = view.authority.members[node]
-            guards.append(Unchanged(keys.member(node), known.revision))
-            writes.append(Put(keys.member(node), encode(replace(known.record, proof="watchdog"))))
+            guards.append(KeyUnchanged(keys.member_key(node), known.revision))
+            writes.append(Put(keys.member_key(node), encode(replace(known.record, proof="watchdog"))))
         if writes and coordinator is not None:
-            guards.append(Unchanged(keys.COORDINATOR, coordinator.revision))
+            guards.append(KeyUnchanged(keys.COORDINATOR, coordinator.revision))
         return (tuple(guards), tuple(writes)), min(later, default=None)

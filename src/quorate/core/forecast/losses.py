@@ -20,8 +20,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.cluster.membership import CoordinatorRecord, Proof
-from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.cluster.membership import CoordinatorRecord, StopProof
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 
 class LossForecast(LocalValue):
@@ -48,14 +48,14 @@ def predict_loss(
     *,
     needs_majority: bool = True,
 ) -> LossForecast:
-    """Predict the effects of losing the nodes in `lost`, which may include the quorum resource (`QUORUM_VOTER`).
+    """Predict the effects of losing the nodes in `lost`, which may include the quorum resource (`QUORUM_RESOURCE_VOTER_ID`).
 
     If `needs_majority` is False, the cluster is assumed to keep its quorum.
     """
     lost_voters = tuple(sorted(set(lost)))
     keeps = not needs_majority or keeps_quorum_without(view, lost_voters)
     changed_copy = view.copy_with_writes(
-        declare_down_writes(view, {node for node in lost_voters if node != QUORUM_VOTER})
+        declare_down_writes(view, {node for node in lost_voters if node != QUORUM_RESOURCE_VOTER_ID})
     )
     waiting = tuple(
         group
@@ -113,7 +113,7 @@ def declare_down_writes(view: ClusterView, lost: set[int]) -> list[tuple[str, by
     for node in sorted(lost & up.keys()):
         record = up[node].record
         down = replace(record, state="down", suspicion=None, proof=_proof(view, node), attestation=None)
-        made.append((keys.member(node), encode(down)))
+        made.append((keys.member_key(node), encode(down)))
     leader = view.authority.coordinator
     successors = sorted(up.keys() - lost)
     if leader is not None and leader.record.node in lost and successors:
@@ -121,7 +121,7 @@ def declare_down_writes(view: ClusterView, lost: set[int]) -> list[tuple[str, by
     return made
 
 
-def _proof(view: ClusterView, node: int) -> Proof:
+def _proof(view: ClusterView, node: int) -> StopProof:
     if can_fence_automatically(view, node, "fenced"):
         return "fenced"
     return "watchdog" if can_fence_automatically(view, node, "watchdog") else "lease_over"

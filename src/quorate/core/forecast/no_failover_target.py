@@ -22,7 +22,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.workload import GroupSpec, wants_online
+from quorate.model.resources.workload import GroupSpec, is_desired_online
 
 MAX_FORECAST_SIZE: Final = 1000
 """The largest product of nodes and groups that is fully simulated; above it, an approximate search is used. This
@@ -70,7 +70,7 @@ def search_groups_without_target(
     left_out = 0
     for group, known in sorted(view.stored_groups.items(), key=lambda item: (-item[1].record.priority, item[0])):
         assignment = view.assignments.get(group)
-        if assignment is None or assignment.record.phase != "run" or not wants_online(view.intent(group)):
+        if assignment is None or assignment.record.phase != "run" or not is_desired_online(view.intent(group)):
             continue
         if not view.owner_is_up(assignment.record):
             continue

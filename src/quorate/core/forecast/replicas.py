@@ -39,7 +39,7 @@ def predicted_replica_statuses(view: ClusterView, assignment: Assignment) -> Ite
     for node, reported in sorted(intact.items()):
         position = newest if node in current else reported.highest[:1] if current else reported.highest
         report = replace(reported, number=assignment.number, position=position, highest=position, is_exact=True)
-        yield keys.status_replica(node, spec.id), report
+        yield keys.replica_status_key(node, spec.id), report
 
 
 def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:

@@ -29,9 +29,9 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
 from quorate.model.base import replace as altered
-from quorate.model.cluster.membership import MemberRecord, Proof
-from quorate.model.records import Position, WatchEvent
-from quorate.model.resources.workload import Assignment, Reason, is_as_desired, should_be_online
+from quorate.model.cluster.membership import MemberRecord, StopProof
+from quorate.model.records import StorePosition, WatchEvent
+from quorate.model.resources.workload import Assignment, Reason, is_in_desired_state, should_be_online
 
 ForecastStepKind = Literal["place", "move", "hold", "stay", "stop", "start"]
 
@@ -141,14 +141,14 @@ def _is_not_fully_online(view: ClusterView, group: str) -> bool:
     if is_clone_instance(group) or view.groups[group].record.is_cloned:  # one working instance is enough
         return bool(wanted) and not is_clone_instance(group) and not healthy_instance_nodes(view, group)
     status = view.group_status(known.record) if known is not None and view.owner_is_up(known.record) else None
-    return bool(wanted) and (status is None or not is_as_desired(wanted, intent, status))
+    return bool(wanted) and (status is None or not is_in_desired_state(wanted, intent, status))
 
 
 class _Simulation:
     def __init__(self, view: ClusterView, decision_time: DecisionTime) -> None:
         self.view = view
         # new records need a revision that is later than the revisions of the change
-        self.view.apply(Position(view.position.generation, view.position.revision + 1), ())
+        self.view.apply(StorePosition(view.position.generation, view.position.revision + 1), ())
         self.decision_time = decision_time
         self.steps: list[ForecastStep] = []
         self.waits: dict[str, tuple[Reason, ...]] = {}
@@ -213,7 +213,7 @@ class _Simulation:
                 down = altered(
                     known.record, state="down", suspicion=None, proof=attestation.kind, attestation=attestation
                 )
-                records.append((keys.member(node), down))
+                records.append((keys.member_key(node), down))
         self._write(records)
 
     def _admit_needed_nodes(self) -> bool:
@@ -225,7 +225,7 @@ class _Simulation:
                 admitted = MemberRecord(
                     node=node, state="up", incarnation=view.authority.joins[node].record.incarnation
                 )
-                records += [(keys.member(node), admitted), (keys.join(node), None)]
+                records += [(keys.member_key(node), admitted), (keys.join_request_key(node), None)]
         self._write(records)
         return bool(records)
 
@@ -235,12 +235,12 @@ class _Simulation:
         self._stop_nodes(stopping_nodes, "released")
         return bool(stopping_nodes)
 
-    def _stop_nodes(self, nodes: Iterable[int], proof: Proof) -> None:
+    def _stop_nodes(self, nodes: Iterable[int], proof: StopProof) -> None:
         records: list[tuple[str, Value]] = []
         for node in nodes:
             record = self.view.authority.members[node].record
             self._stop_groups_of(node, record.incarnation)
-            records.append((keys.member(node), altered(record, state="down", suspicion=None, proof=proof)))
+            records.append((keys.member_key(node), altered(record, state="down", suspicion=None, proof=proof)))
         self._write(records)
 
     def _stop_groups_of(self, node: int, incarnation: str) -> None:
@@ -320,7 +320,7 @@ class _Simulation:
             assignment = known.record
             if is_assignment_satisfied(self.view, assignment):
                 continue
-            statuses.append((keys.status_group(assignment.owner, group), self._execute(group, assignment)))
+            statuses.append((keys.group_status_key(assignment.owner, group), self._execute(group, assignment)))
         self._write(statuses)
 
     def _execute(self, group: str, assignment: Assignment) -> Value:
@@ -334,4 +334,4 @@ class _Simulation:
         revision = self.view.position.revision + 1
         made = [WatchEvent(key, None if value is None else encode(value), revision) for key, value in records]
         if made:
-            self.view.apply(Position(self.view.position.generation, revision), made)
+            self.view.apply(StorePosition(self.view.position.generation, revision), made)

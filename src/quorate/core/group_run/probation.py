@@ -6,8 +6,8 @@ The statuses of all nodes show with which specs a resource has been online.
 from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.resources.clones import instance_id, instance_node, stored_id
-from quorate.model.resources.probation import digest_of, is_proven
+from quorate.model.resources.clones import instance_id, instance_node, strip_instance_suffix
+from quorate.model.resources.probation import has_passed_probation, settings_digest
 from quorate.model.resources.workload import ResourceSpec
 
 
@@ -18,20 +18,22 @@ def known_good_digests(view: ClusterView, group: str) -> dict[str, frozenset[str
     """
     found: dict[str, frozenset[str]] = {}
     node = instance_node(group)
-    instances = view.assigned_ids(stored_id(group)) if node else [group]  # proven in one instance means in all
+    instances = (
+        view.assigned_ids(strip_instance_suffix(group)) if node else [group]
+    )  # proven in one instance means in all
     for _, report in (one for instance in instances for one in view.group_statuses(instance)):
         for own, status in report.resources.items():
             if status.proven_digests:
-                resource = instance_id(stored_id(own), node) if node else own
+                resource = instance_id(strip_instance_suffix(own), node) if node else own
                 found[resource] = found.get(resource, frozenset()).union(status.proven_digests, status.proven_checks)
     return found
 
 
 def is_on_probation(view: ClusterView, resource: ResourceSpec) -> bool:
     """Return True if the resource has never been online with its current spec."""
-    digest, assignment = digest_of(resource), view.assignments.get(resource.group)
+    digest, assignment = settings_digest(resource), view.assignments.get(resource.group)
     owner = view.facts.get((assignment.record.owner, resource.group)) if assignment is not None else None
     own = owner.record.resources.get(resource.id) if owner is not None else None
-    if own is not None and is_proven(digest, own.proven_digests):
+    if own is not None and has_passed_probation(digest, own.proven_digests):
         return False  # the usual case, in which the statuses of other nodes are not needed
-    return not is_proven(digest, known_good_digests(view, resource.group).get(resource.id, ()))
+    return not has_passed_probation(digest, known_good_digests(view, resource.group).get(resource.id, ()))

@@ -5,13 +5,18 @@ from __future__ import annotations
 from quorate.core.group_run import restart_policy
 from quorate.core.group_run.restart_policy import RestartCounts
 from quorate.model.base import MutableState, field, replace
-from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.probation import DIGESTS_KEPT, check_id_of, digest_of, is_proven
+from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.probation import (
+    MAX_KNOWN_GOOD_DIGESTS,
+    has_passed_probation,
+    health_check_digest,
+    settings_digest,
+)
 from quorate.model.resources.workload import (
-    CHANGING_STATES,
+    EMPTY_RESOURCE_FLAGS,
     FAILED_STATES,
-    NO_FLAGS,
     STOPPED_STATES,
+    TRANSITIONAL_STATES,
     Reason,
     ResourceFlags,
     ResourceSpec,
@@ -42,7 +47,7 @@ class ResourceTracker(MutableState):
     changed_at_s: float = 0.0
     failed_at_s: float = 0.0
     retry_at_s: float = 0.0
-    flags: ResourceFlags = NO_FLAGS
+    flags: ResourceFlags = EMPTY_RESOURCE_FLAGS
     failing: str = ""
     """Why the resource is being terminated as failed; empty if it is not."""
     failing_permanently: bool = False
@@ -80,7 +85,7 @@ class ResourceTracker(MutableState):
     stopping_since: float | None = None
     """When the owner told the host to stop the resource gracefully; None if the host is not doing so."""
 
-    def set_state(self, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
+    def set_state(self, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS) -> None:
         """Record a new state of the resource, reported by its host or caused by the host's exit."""
         self.flags = flags
         if self.failing and state in STOPPED_STATES:
@@ -109,7 +114,7 @@ class ResourceTracker(MutableState):
         `proven_anywhere` are the digests of the specs with which it has been online on other nodes.
         """
         if self._digest_of is not spec:
-            self._digest_of, self.digest, self.check_id = spec, digest_of(spec), check_id_of(spec)
+            self._digest_of, self.digest, self.check_id = spec, settings_digest(spec), health_check_digest(spec)
         shown = (self.starting_digest or self.digest) if self.state == "online" else ""
         if shown in self.proven_digests and spec.tries_values:
             shown = self.digest  # it keeps running, perhaps for months, with a change that every node has tried
@@ -118,7 +123,7 @@ class ResourceTracker(MutableState):
         if not shown and not self.proven_digests:  # keep the evidence that it has ever worked
             shown = min((one for one in proven_anywhere if _CHECK_SEPARATOR not in one), default="")
         if shown and shown not in self.proven_digests:
-            self.proven_digests = (shown, *self.proven_digests)[:DIGESTS_KEPT]
+            self.proven_digests = (shown, *self.proven_digests)[:MAX_KNOWN_GOOD_DIGESTS]
 
     def record_check_pass(
         self, spec: ResourceSpec, group_digest: str, proven_anywhere: frozenset[str], now: float
@@ -137,7 +142,7 @@ class ResourceTracker(MutableState):
             self.check_is_current_at = 0.0
         has_passed = (passes and now >= self.check_is_current_at) or self._check_proof in proven_anywhere
         if has_passed and not self.check_is_proven:
-            self.proven_checks = (self._check_proof, *self.proven_checks)[:DIGESTS_KEPT]
+            self.proven_checks = (self._check_proof, *self.proven_checks)[:MAX_KNOWN_GOOD_DIGESTS]
 
     @property
     def effective_digest(self) -> str:
@@ -145,7 +150,7 @@ class ResourceTracker(MutableState):
         return self.digest if self.known and self.state in STOPPED_STATES else self.starting_digest or self.digest
 
     @property
-    def check(self) -> CheckResult | None:
+    def check(self) -> HealthCheckResult | None:
         """The result of the current health check; None if the host has not run this check yet."""
         result = self.flags.check
         return result if result is not None and result.check_id == self.check_id else None
@@ -162,7 +167,7 @@ class ResourceTracker(MutableState):
     @property
     def on_probation(self) -> bool:
         """True if the resource has never been online with its current spec."""
-        return not is_proven(self.digest, self.proven_digests)
+        return not has_passed_probation(self.digest, self.proven_digests)
 
     @property
     def must_not_fence_node(self) -> bool:
@@ -177,7 +182,7 @@ class ResourceTracker(MutableState):
 
     def record_durations(self, now: float) -> None:
         """Record how long the resource took to start or to stop, if its host has reported completion."""
-        if self.requested_state or self.state in CHANGING_STATES:
+        if self.requested_state or self.state in TRANSITIONAL_STATES:
             return
         if self.starting_since is not None and self.state == "online":
             self.start_ms = _elapsed_ms(self.starting_since, now) or self.start_ms

@@ -20,12 +20,12 @@ from quorate.core.group_run.resource_run import ResourceTracker
 from quorate.core.group_run.withdrawal import TrafficWithdrawal
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import replace
-from quorate.model.resources.probation import group_digest_of
+from quorate.model.resources.probation import combined_digest
 from quorate.model.resources.workload import (
-    CHANGING_STATES,
+    EMPTY_RESOURCE_FLAGS,
     FAILED_STATES,
-    NO_FLAGS,
     STOPPED_STATES,
+    TRANSITIONAL_STATES,
     Assignment,
     GroupIntent,
     GroupStatus,
@@ -67,7 +67,9 @@ class GroupController:
             run = self.resources.setdefault(resource, ResourceTracker())
             run.start_ms, run.stop_ms = known.start_ms, known.stop_ms
 
-    def record_state(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
+    def record_state(
+        self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS
+    ) -> None:
         """Record the state of a resource that its host reported."""
         self.resources.setdefault(resource, ResourceTracker()).set_state(state, detail, flags)
 
@@ -102,7 +104,7 @@ class GroupController:
     def has_pending_changes(self) -> bool:
         """Return True if a resource is starting or stopping, so that a report would soon be out of date."""
         return any(
-            run.known and (run.requested_state or run.state in CHANGING_STATES) for run in self.resources.values()
+            run.known and (run.requested_state or run.state in TRANSITIONAL_STATES) for run in self.resources.values()
         )
 
     def is_stopped(self) -> bool:
@@ -262,7 +264,7 @@ class GroupController:
     ) -> None:
         if checked := [spec for spec in members.values() if spec.health_check]:
             wanted = (r for r, spec in members.items() if should_be_online(spec, intent))
-            digest = group_digest_of({r: self.resources[r].effective_digest for r in wanted})
+            digest = combined_digest({r: self.resources[r].effective_digest for r in wanted})
             for spec in checked:
                 self.resources[spec.id].record_check_pass(spec, digest, proven_anywhere.get(spec.id, frozenset()), now)
 

@@ -19,16 +19,16 @@ from quorate.core.view.clones import instance_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
 from quorate.model.base import LocalValue
-from quorate.model.resources.clones import stored_id
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import (
-    CORE_GROUP,
+    CORE_GROUP_ID,
     FAILED_STATES,
     GroupSetSpec,
     GroupSpec,
     Reason,
-    is_as_desired,
+    is_desired_online,
+    is_in_desired_state,
     should_be_online,
-    wants_online,
 )
 
 
@@ -90,7 +90,7 @@ class StartOrder:
         until_s = began_s + self._cluster.group_dependency_timeout_s
         if self.wall_s >= until_s:
             return None
-        own = self._set_of.get(stored_id(group.id))
+        own = self._set_of.get(strip_instance_suffix(group.id))
         if own is None or not own.is_global:
             late = next((one for one in self._global_sets if not self.is_set_ready(one)), None)
             if late is not None:
@@ -129,7 +129,7 @@ class StartOrder:
             return None
         intent, members = self.view.intent(group), self.view.resources_of.get(group, {})
         wanted = [spec for spec in members.values() if should_be_online(spec, intent)]
-        if not wanted or not is_as_desired(wanted, intent, status):
+        if not wanted or not is_in_desired_state(wanted, intent, status):
             return None
         times = (status.resources[spec.id].changed_at_s for spec in wanted if spec.id in status.resources)
         return max(times, default=0.0)
@@ -159,7 +159,7 @@ class StartOrder:
         if instances := self.view.instances.get(group):
             return min(self._started_at_s(instance, never_s, is_online=is_online) for instance in instances.values())
         known, intent = self.view.assignments.get(group), self.view.intent(group)
-        if known is None or known.record.phase != "run" or not wants_online(intent):
+        if known is None or known.record.phase != "run" or not is_desired_online(intent):
             return never_s
         online_s = self._online_since_s(group) if is_online else 0.0
         if online_s is None:
@@ -208,7 +208,7 @@ class StartOrder:
         counts: Counter[int] = Counter()
         for known in self.view.assignments.values():
             status = self.view.group_status(known.record)
-            is_core = known.record.group == CORE_GROUP
+            is_core = known.record.group == CORE_GROUP_ID
             if status is not None and not is_core and any(f.state == "starting" for f in status.resources.values()):
                 counts[known.record.owner] += 1
         return counts

@@ -9,7 +9,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
-from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus
+from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE, UnmanagedServersStatus
 from quorate.model.resources.workload import STOPPED_STATES, Reason, ResourceSpec, should_be_online
 
 MIN_REPORTING_RELEASE: Final = 4
@@ -20,18 +20,18 @@ LeaseValidity = Literal["valid", "awaited", "missing"]
 """State of this node's lease; `awaited` means that the daemon has just started and expects one soon."""
 
 
-def unmanaged_servers_status(view: ClusterView, node: int) -> ServersStatus:
+def unmanaged_servers_status(view: ClusterView, node: int) -> UnmanagedServersStatus:
     """Return a node's current report of servers that run outside the cluster; an empty one if it is stale."""
     known, member = view.servers.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
-        return ServersStatus()
+        return UnmanagedServersStatus()
     return known.record
 
 
 def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
     """Return a reason if one of `members` already runs outside the cluster, or a node has not checked; else None."""
     for spec in members:
-        is_machine = spec.type == MACHINE_TYPE
+        is_machine = spec.type == VIRTUAL_MACHINE_TYPE
         if not (is_machine or view.servers) or not should_be_online(spec, view.intent(spec.group)):
             continue
         # The owner of a virtual machine handles it as `already_running_action` says.
@@ -79,11 +79,11 @@ def unmanaged_server_errors(view: ClusterView, resource: str) -> list[Problem]:
     found = list[Problem]()
     for node in sorted(_reporting(view, resource)):
         server = replace(view.servers[node].record.running[resource], is_allowed=False)
-        found += server_problems(ServersStatus(running={resource: server}), node_name(view, node))
+        found += server_problems(UnmanagedServersStatus(running={resource: server}), node_name(view, node))
     return found
 
 
-def server_problems(report: ServersStatus, node: str) -> list[Problem]:
+def server_problems(report: UnmanagedServersStatus, node: str) -> list[Problem]:
     """Return errors and warnings for the servers that the node named `node` found running outside the cluster."""
     running = []
     for one in report.running.values():

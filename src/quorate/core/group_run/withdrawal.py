@@ -14,7 +14,7 @@ from quorate.core.group_run.resource_run import ResourceTracker
 from quorate.core.view.clones import healthy_instance_nodes, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
-from quorate.model.resources.clones import instance_id, stored_id
+from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online
 
 INGRESS_TYPES: Final = frozenset({"ip_address", "probe_port"})
@@ -72,7 +72,7 @@ def traffic_withdrawal_of(view: ClusterView, assignment: Assignment) -> TrafficW
     group, status = view.groups[assignment.group].record, view.group_status(assignment)
     others = [
         node
-        for node in healthy_instance_nodes(view, stored_id(group.id))
+        for node in healthy_instance_nodes(view, strip_instance_suffix(group.id))
         if node != assignment.owner and _ingress_is_online(view, group.id, node)
     ]
     has_withdrawn = status is not None and any(one.awaits_node_check for one in status.resources.values())
@@ -86,7 +86,7 @@ def traffic_withdrawal_of(view: ClusterView, assignment: Assignment) -> TrafficW
 
 
 def _ingress_is_online(view: ClusterView, group: str, node: int) -> bool:
-    instance = instance_id(stored_id(group), node)
+    instance = instance_id(strip_instance_suffix(group), node)
     statuses, members = view.facts[node, instance].record.resources, view.resources_of[instance]
     wanted = (own for own in ingress_resources(view, instance) if should_be_online(members[own], view.intent(instance)))
     return all(own in statuses and statuses[own].state == "online" for own in wanted)

@@ -10,12 +10,18 @@ from collections.abc import Collection, Mapping
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.security.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, NodeKeys, split_pem_bundle
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.security.shared_keys import (
+    KEY_ROTATION_STEPS,
+    KeyRotation,
+    KeyRotationProgress,
+    NodeKeys,
+    split_pem_bundle,
+)
 
 
 def next_rotation_state(
-    change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]
+    change: KeyRotation, key_progress: Mapping[int, KeyRotationProgress], up: Collection[int]
 ) -> KeyRotation | None:
     """Return the next state of a key rotation, for the coordinator to record; None if nothing changes now.
 
@@ -24,10 +30,12 @@ def next_rotation_state(
     """
     if change.step == "done":
         return None
-    in_order = sorted(up, key=lambda node: (node == QUORUM_VOTER, node))  # a witness host gets the keys from a node
+    in_order = sorted(
+        up, key=lambda node: (node == QUORUM_RESOURCE_VOTER_ID, node)
+    )  # a witness host gets the keys from a node
     behind = [node for node in in_order if node not in key_progress or not key_progress[node].has_completed(change)]
     if not behind:
-        return replace(change, step=KEY_STEPS[KEY_STEPS.index(change.step) + 1], node_in_turn=None)
+        return replace(change, step=KEY_ROTATION_STEPS[KEY_ROTATION_STEPS.index(change.step) + 1], node_in_turn=None)
     if change.node_in_turn in behind:
         return None
     lost = (
@@ -42,19 +50,19 @@ def rotation_participants(view: ClusterView) -> frozenset[int]:
     """Return the participants of a key rotation: the nodes that are up, and a witness host whose etcd member runs."""
     quorum_report = view.quorum_member_report() if view.quorum_spec.kind == "witness" else None
     return frozenset(view.authority.up()) | (
-        {QUORUM_VOTER} if quorum_report is not None and quorum_report.runs else set()
+        {QUORUM_RESOURCE_VOTER_ID} if quorum_report is not None and quorum_report.runs else set()
     )
 
 
 def nodes_with_new_keys(
-    change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]
+    change: KeyRotation, key_progress: Mapping[int, KeyRotationProgress], up: Collection[int]
 ) -> tuple[int, ...]:
     """Return the nodes that are up and already have the new keys."""
-    nodes = (node for node in up if node != QUORUM_VOTER and node in key_progress)
+    nodes = (node for node in up if node != QUORUM_RESOURCE_VOTER_ID and node in key_progress)
     return tuple(sorted(node for node in nodes if key_progress[node].number >= change.number))
 
 
-def has_missed_rotation(change: KeyRotation, progress: KeyStatus) -> bool:
+def has_missed_rotation(change: KeyRotation, progress: KeyRotationProgress) -> bool:
     """Return True if a key rotation is recorded as done, but the node with this `progress` still accepts old keys.
 
     Either the node was down during the last steps, or an evicted machine has tampered with the rotation record. Such a
@@ -91,11 +99,9 @@ class ConflictingKeys(Exception):
 
 def key_generation(held: NodeKeys) -> tuple[int, int]:
     """Return a sort key that is larger for newer keys."""
-    return held.key_progress.number, KEY_STEPS.index(held.key_progress.step)
+    return held.key_progress.number, KEY_ROTATION_STEPS.index(held.key_progress.step)
 
 
 def _trust_each_other(one: NodeKeys, other: NodeKeys) -> bool:
-    signing = [split_pem_bundle(held.node_authorities)[0] for held in (one, other)]
-    return signing[0] in split_pem_bundle(other.node_authorities) and signing[1] in split_pem_bundle(
-        one.node_authorities
-    )
+    signing = [split_pem_bundle(held.node_cas)[0] for held in (one, other)]
+    return signing[0] in split_pem_bundle(other.node_cas) and signing[1] in split_pem_bundle(one.node_cas)

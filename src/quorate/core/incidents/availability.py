@@ -13,12 +13,12 @@ from quorate.core.incidents.interruptions import EndedInterruption, Interruption
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.monitoring.availability import (
-    NOT_COUNTED,
-    CauseTotal,
+    EXCLUDED_DOWNTIME_CAUSES,
+    CoordinatorActivity,
+    DowntimeTotals,
     GroupAvailability,
     Interruption,
     InterruptionCause,
-    LastCoordinator,
 )
 
 RECORD_INTERRUPTION_AFTER_S: Final = 60.0
@@ -54,9 +54,9 @@ def with_interruption(
     while since_s < until_s:
         name, end_s = month_of(since_s)
         part_s = min(until_s, end_s) - since_s
-        totals: dict[InterruptionCause, CauseTotal] = dict(months.get(name, {}))
-        known = totals.get(one.cause, CauseTotal())
-        totals[one.cause] = CauseTotal(
+        totals: dict[InterruptionCause, DowntimeTotals] = dict(months.get(name, {}))
+        known = totals.get(one.cause, DowntimeTotals())
+        totals[one.cause] = DowntimeTotals(
             number=known.number + number,
             total_s=round(known.total_s + part_s, 3),
             longest_s=round(max(known.longest_s, part_s), 3),
@@ -112,7 +112,7 @@ def record_quorum_loss(
     view: ClusterView,
     recorder: InterruptionRecorder,
     known: Mapping[str, GroupAvailability],
-    last: LastCoordinator | None,
+    last: CoordinatorActivity | None,
     wall_s: float,
 ) -> None:
     """After a long period without a coordinator, backdate the groups' open interruptions to the start of that period.
@@ -124,6 +124,6 @@ def record_quorum_loss(
     gap = Interruption(since_s=last.at_s, cause="on_request" if last.stopping else "no_majority")
     recorder.gap, recorder.gap_counts_until_s = gap, wall_s + LOSS_DETECTION_WINDOW_S
     for group, record in known.items():
-        was_counted = record.open is None or record.open.cause not in NOT_COUNTED
+        was_counted = record.open is None or record.open.cause not in EXCLUDED_DOWNTIME_CAUSES
         if group in view.stored_groups and was_counted:
             recorder.backdate(view, group, gap)

@@ -20,10 +20,16 @@ from quorate.core.incidents.lapses import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue
-from quorate.model.cluster.lapses import Resumption
-from quorate.model.monitoring.availability import NOT_COUNTED, Interruption, InterruptionCause
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.workload import FAILED_STATES, GroupStatus, ResourceSpec, should_be_online, wants_online
+from quorate.model.cluster.lapses import SuspensionReport
+from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Interruption, InterruptionCause
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.workload import (
+    FAILED_STATES,
+    GroupStatus,
+    ResourceSpec,
+    is_desired_online,
+    should_be_online,
+)
 
 PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
 """The assignment causes of planned moves, in which the cluster moves a healthy group."""
@@ -91,7 +97,7 @@ class InterruptionRecorder:
                 self._add_suspension(view, node, resumption, wall_s)
         self.ended = [one for one in self.ended if one.until_s > wall_s - INTERRUPTION_RETENTION_S]
 
-    def _add_suspension(self, view: ClusterView, node: int, resumption: Resumption, wall_s: float) -> None:
+    def _add_suspension(self, view: ClusterView, node: int, resumption: SuspensionReport, wall_s: float) -> None:
         """Add the downtime of a node's groups while it had no lease, which it can only report afterwards."""
         resumed_s = wall_s - resumption.ago_ms / 1000
         made = Interruption(since_s=resumed_s - suspension_downtime_s(resumption), cause="suspension")
@@ -103,13 +109,13 @@ class InterruptionRecorder:
                     one for one in self.ended if one.group != group or one.interruption.since_s < made.since_s
                 ]
                 self.ended.append(EndedInterruption(group, made, resumed_s + later_s))
-            elif now.cause not in NOT_COUNTED and made.since_s < now.since_s:
+            elif now.cause not in EXCLUDED_DOWNTIME_CAUSES and made.since_s < now.since_s:
                 self.open[group] = made
 
     def backdate(self, view: ClusterView, group: str, earlier: Interruption) -> None:
         """Backdate the last interruption of a group to `earlier`, which also replaces its cause."""
         now = self.open.get(group)
-        if now is not None and now.cause not in NOT_COUNTED:
+        if now is not None and now.cause not in EXCLUDED_DOWNTIME_CAUSES:
             self.open[group] = earlier
         elif now is None and (online_s := online_since_s(view, group)) > earlier.since_s:
             self.ended.insert(0, EndedInterruption(group, earlier, online_s))
@@ -131,7 +137,11 @@ class InterruptionRecorder:
             self.ended.append(EndedInterruption(group, short, wall_s))  # the two times are from the owner's clock
         if known is not None and group in self._requested:
             known = self.open[group] = self._after_request(group, known, cause, wall_s)
-        if known is not None and cause is not None and (known.cause in NOT_COUNTED) == (cause in NOT_COUNTED):
+        if (
+            known is not None
+            and cause is not None
+            and (known.cause in EXCLUDED_DOWNTIME_CAUSES) == (cause in EXCLUDED_DOWNTIME_CAUSES)
+        ):
             return  # keep the first cause, unless only one of the two is counted as downtime
         if known is not None and known.cause == "on_request" and cause in {"other", "planned_move"}:
             self._requested.add(group)
@@ -164,7 +174,7 @@ class InterruptionRecorder:
         if cause in {"other", "planned_move"}:
             return known
         self._requested.remove(group)
-        if cause is not None and cause not in NOT_COUNTED:
+        if cause is not None and cause not in EXCLUDED_DOWNTIME_CAUSES:
             return Interruption(since_s=known.since_s, cause=cause)
         return (
             Interruption(since_s=known.since_s, cause="on_request")
@@ -185,7 +195,7 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
     """
     if instances := view.instances.get(group):
         causes = [interruption_cause(view, instance, wall_s) for instance in instances.values()]
-        is_wanted = wants_online(view.intent(group))
+        is_wanted = is_desired_online(view.intent(group))
         return None if None in causes else "other" if is_wanted and causes[0] == "on_request" else causes[0]
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
@@ -266,4 +276,4 @@ def _affected_groups(view: ClusterView, changed: list[str]) -> set[str]:
             found |= {known.record.group} if known is not None else set()
     if nodes:
         found |= {group for group, owned in view.assignments.items() if owned.record.owner in nodes}
-    return set(map(stored_id, found))
+    return set(map(strip_instance_suffix, found))

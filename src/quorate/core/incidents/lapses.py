@@ -13,9 +13,15 @@ from quorate.core.network.discovery import timings_of
 from quorate.core.timings.suspend_limits import suspend_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import MutableState, replace
-from quorate.model.cluster.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesStatus, Pause, Resumption
+from quorate.model.cluster.lapses import (
+    MAX_RECORDED_PAUSES,
+    PAUSE_RETENTION_S,
+    LeaseExpiryStatus,
+    NodePause,
+    SuspensionReport,
+)
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.resources.workload import wants_online
+from quorate.model.resources.workload import is_desired_online
 
 RESUMPTION_REPORT_DELAY_S: Final = 0.5
 """Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
@@ -38,7 +44,7 @@ class _Lapse(MutableState):
     heard_again_at: float = 0.0
     resumed_at: float = 0.0
     is_new_incarnation: bool = False
-    resumption: Resumption | None = None
+    resumption: SuspensionReport | None = None
 
 
 class LeaseExpiryTracker:
@@ -48,14 +54,14 @@ class LeaseExpiryTracker:
         self._node, self._view, self._received_packets = node, view, received_packets
         self._received_when_alone: int | None = None
         self._last: _Lapse | None = None
-        self._pauses: list[Pause] = []
+        self._pauses: list[NodePause] = []
         """The stalls and network outages that are not in the store yet."""
         self._stalled_at: float | None = None
 
     def handle_report(self, report: Report, wall_s: float) -> None:
         """Detect stalls, and the expiry or return of the lease, in a state report from the sentinel process."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
-            self._pauses.append(Pause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
+            self._pauses.append(NodePause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
         self._stalled_at = report.stalled_at
         is_alone = bool(report.heard) and all(one.silent for one in report.heard)
         if not is_alone or self._received_when_alone is None:
@@ -90,14 +96,14 @@ class LeaseExpiryTracker:
         last = self._last
         return last.resumed_at + RESUMPTION_REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
 
-    def status(self, now: float, wall_s: float) -> LapsesStatus | None:
+    def status(self, now: float, wall_s: float) -> LeaseExpiryStatus | None:
         """Return the node's updated record of lease expiries and stalls; None if the stored one is up to date."""
         known = self._view.lapses.get(self._node)
-        written, last = known.record if known is not None else LapsesStatus(), self._last
+        written, last = known.record if known is not None else LeaseExpiryStatus(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
             made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
             if made.silent_ms and any(not has_exceeded_suspend_limit(self._view, group, made) for group in made.killed):
-                self._pauses.append(Pause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
+                self._pauses.append(NodePause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
         resumption = written.resumption
         if last is not None and last.resumption is not None:
             if resumption is not None and resumption.at_s == last.resumption.at_s:
@@ -107,19 +113,19 @@ class LeaseExpiryTracker:
         self._pauses = [one for one in self._pauses if one not in written.pauses]
         if not self._pauses and resumption == written.resumption:
             return None
-        recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - PAUSES_KEPT_S)
-        pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:PAUSES_KEPT])
+        recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - PAUSE_RETENTION_S)
+        pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:MAX_RECORDED_PAUSES])
         self._pauses = [one for one in self._pauses if one in pauses]
-        return LapsesStatus(resumption=resumption, pauses=pauses)
+        return LeaseExpiryStatus(resumption=resumption, pauses=pauses)
 
-    def _resumption(self, last: _Lapse, at_s: float) -> Resumption:
+    def _resumption(self, last: _Lapse, at_s: float) -> SuspensionReport:
         was_silence = bool(last.last_heard_at and last.heard_again_at)
         owned, frozen = last.owned, last.frozen
         if last.is_new_incarnation:
             frozen = ()
         else:  # a user may have moved or stopped a group meanwhile
             owned = tuple(group for group in self._owned_groups(last.incarnation) if group in owned)
-        return Resumption(
+        return SuspensionReport(
             at_s=round(at_s, 3),
             ago_ms=0,
             suspended_ms=_ms(last.resumed_at - last.since),
@@ -138,7 +144,7 @@ class LeaseExpiryTracker:
             if (known.record.owner, known.record.incarnation) == (self._node, incarnation)
             and known.record.phase in {"run", "stop"}
             and view.resources_of.get(group)
-            and wants_online(view.intent(group))
+            and is_desired_online(view.intent(group))
         )
 
 
@@ -148,7 +154,7 @@ class ResumptionTracker:
     def __init__(self) -> None:
         self._seen: dict[int, float] | None = None
 
-    def poll(self, view: ClusterView) -> list[tuple[int, Resumption]]:
+    def poll(self, view: ClusterView) -> list[tuple[int, SuspensionReport]]:
         """Return (node, report) for each node that has regained its lease since the last call; empty at first."""
         found = {node: one for node, known in view.lapses.items() if (one := known.record.resumption) is not None}
         seen, self._seen = self._seen, {node: one.at_s for node, one in found.items()}
@@ -157,12 +163,12 @@ class ResumptionTracker:
         )
 
 
-def suspension_downtime_s(resumption: Resumption) -> float:
+def suspension_downtime_s(resumption: SuspensionReport) -> float:
     """Return the downtime, in seconds, of the groups that were frozen while their node had no lease."""
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
 
 
-def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resumption) -> bool:
+def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: SuspensionReport) -> bool:
     """Return True if a suspendable group's node had no lease for at least the group's `suspend_limit_s`."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
@@ -170,14 +176,14 @@ def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resump
     return resumption.suspended_ms >= 1000 * known.record.suspend_limit_s
 
 
-def kill_reason(view: ClusterView, group: str, resumption: Resumption) -> str:
+def kill_reason(view: ClusterView, group: str, resumption: SuspensionReport) -> str:
     """Explain why a node killed this group, instead of keeping it frozen, while the node had no lease."""
     if has_exceeded_suspend_limit(view, group, resumption):
         return f"it was suspended for {view.groups[group].record.suspend_limit_s} s, which is its suspend_limit_s"
     return suspend_obstacle(view, group) or "it could not be frozen; the log of the node says why"
 
 
-def restart_duration_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:
+def restart_duration_s(view: ClusterView, node: int, resumption: SuspensionReport, group: str) -> float:
     """Return the seconds that a killed group needed to restart after its node regained the lease."""
     known = view.facts.get((node, group))
     times = (one.changed_at_s for one in known.record.resources.values()) if known is not None else ()

@@ -10,9 +10,9 @@ from quorate.core.incidents.lapses import has_exceeded_suspend_limit, kill_reaso
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
-from quorate.model.cluster.lapses import Resumption
-from quorate.model.messages.events import STEPS
-from quorate.model.messages.message import filled
+from quorate.model.cluster.lapses import SuspensionReport
+from quorate.model.messages.events import TIMELINE_ENTRIES
+from quorate.model.messages.message import fill_template
 from quorate.model.monitoring.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
 from quorate.model.text.formatting import join_names, pluralize
 
@@ -39,14 +39,14 @@ class IncidentTimeline:
 
     def add(self, at_s: float, node: str, code: str, **values: object) -> None:
         """Add an event on `node` to the timeline. `code` selects the text from the message catalog."""
-        self._entries.append((at_s, node, filled(STEPS[code].text, values)))
+        self._entries.append((at_s, node, fill_template(TIMELINE_ENTRIES[code].text, values)))
 
     def add_group_step(self, view: ClusterView, code: str, affected_group: AffectedGroup, of: int, at_s: float) -> None:
         """Add an event about one group to the timeline. `of` is the total number of groups in the incident."""
         known = view.assignments.get(affected_group.group)
         to = node_name(view, known.record.to) if known is not None else ""
         node = node_name(view, affected_group.owner) if code != "deleted" else ""
-        entry = at_s, node, filled(STEPS[code].text, {"group": affected_group.name, "to": to})
+        entry = at_s, node, fill_template(TIMELINE_ENTRIES[code].text, {"group": affected_group.name, "to": to})
         self._counts[code] += 1
         if of <= MAX_DETAILED_GROUPS or self._counts[code] == 1:
             self._entries.append(entry)
@@ -128,7 +128,7 @@ class OpenIncident:
     timeline: IncidentTimeline = field(default_factory=IncidentTimeline)
     lost: list[int] = field(default_factory=list)
     """The nodes whose incarnations have ended."""
-    resumed: dict[int, Resumption] = field(default_factory=dict)
+    resumed: dict[int, SuspensionReport] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
     kept_running: set[int] = field(default_factory=set)
     """The lost nodes whose machines kept running. They may still report that they had only been isolated."""
@@ -150,7 +150,7 @@ class OpenIncident:
         self.affected_groups[affected_group.group] = affected_group
         self.unsettled_groups.add(affected_group.group)
 
-    def add_killed_groups(self, view: ClusterView, node: int, resumption: Resumption, lapsed_s: float) -> None:
+    def add_killed_groups(self, view: ClusterView, node: int, resumption: SuspensionReport, lapsed_s: float) -> None:
         """Add timeline entries for the groups that a node killed after its lease expired at `lapsed_s`."""
         for group in [one for one in resumption.killed if one in view.groups][:MAX_DETAILED_GROUPS]:
             spec, why = view.groups[group].record, kill_reason(view, group, resumption)
@@ -194,7 +194,7 @@ class OpenIncident:
             id=self.id,
             cause=self.cause,
             nodes=self._nodes(),
-            sentence=self._summary(view),
+            summary=self._summary(view),
             began_s=wall_s - (now_s - self.began_s),
             duration_ms=round(1000 * (last_s - self.began_s)),
             durations=longest,

@@ -20,8 +20,8 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
-from quorate.model.resources.workload import Assignment, wants_online
-from quorate.model.text.formatting import readable, seconds
+from quorate.model.resources.workload import Assignment, is_desired_online
+from quorate.model.text.formatting import format_duration_ms, humanize_identifier
 
 MOVE_QUIET_PERIOD_S: Final = 2.0
 """A request's moves are complete when no group has moved for this many seconds. A drain moves some groups later."""
@@ -140,7 +140,7 @@ class MoveRecorder:
             return
         self._leaving[group] = now.number
         request = self._requests.get(_move_request_key(now))
-        if request is None or not is_new or group not in view.groups or not wants_online(view.intent(group)):
+        if request is None or not is_new or group not in view.groups or not is_desired_online(view.intent(group)):
             return
         moves = self._open.setdefault(request.revision, _OpenMoves(now_s, now_s))
         name = view.groups[group].record.name
@@ -178,7 +178,7 @@ def _moved_group(group: AffectedGroup, now_s: float) -> MovedGroup:
     return MovedGroup(
         id=group.group,
         name=group.name,
-        former=group.previous,
+        previous_owner=group.previous,
         owner=group.owner,
         outcome=group.outcome,
         why=group.why,
@@ -192,16 +192,16 @@ def describe_moves(view: ClusterView, moves: PlannedMoves) -> str:
     description = [_online_groups(view, online, moves.more_groups)] if online else []
     for outcome in dict.fromkeys(group.outcome for group in moves.groups if group.outcome != "online"):
         names = ", ".join(group.name for group in moves.groups if group.outcome == outcome)
-        description.append(f"{readable(outcome)}: {names}")
+        description.append(f"{humanize_identifier(outcome)}: {names}")
     return "; ".join(description)
 
 
 def _online_groups(view: ClusterView, groups: list[MovedGroup], more: int) -> str:
     previous, owners = (
         ", ".join(node_name(view, node) for node in sorted(nodes))
-        for nodes in ({group.former for group in groups}, {group.owner for group in groups})
+        for nodes in ({group.previous_owner for group in groups}, {group.owner for group in groups})
     )
-    longest = seconds(max(group.duration_ms for group in groups))
+    longest = format_duration_ms(max(group.duration_ms for group in groups))
     if len(groups) + more > 1:
         return f"{len(groups) + more} groups moved from {previous} to {owners}, each within {longest}"
     if previous == owners:

@@ -33,11 +33,11 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
-from quorate.model.cluster.lapses import Resumption
+from quorate.model.cluster.lapses import SuspensionReport
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.monitoring.incident import Incident
-from quorate.model.resources.clones import AT
-from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, wants_online
+from quorate.model.resources.clones import INSTANCE_SEPARATOR
+from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, is_desired_online
 from quorate.model.text.formatting import pluralize
 
 MAX_INCIDENT_DURATION_S = 1800.0
@@ -211,7 +211,7 @@ class IncidentRecorder:
         for group, now in self._owned.items():
             if now.owner != member.node or now.incarnation != member.incarnation or group not in view.groups:
                 continue
-            if not wants_online(view.intent(group)) or now.phase == "hold" or is_clone_instance(group):
+            if not is_desired_online(view.intent(group)) or now.phase == "hold" or is_clone_instance(group):
                 continue
             for other in self._open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
@@ -237,7 +237,7 @@ class IncidentRecorder:
                 return known
         return None
 
-    def _add_resumption(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
+    def _add_resumption(self, view: ClusterView, node: int, resumption: SuspensionReport, now_s: float) -> None:
         resumed_s = now_s - resumption.ago_ms / 1000
         began_s, lapsed_s = resumed_s - suspension_downtime_s(resumption), resumed_s - resumption.suspended_ms / 1000
         made = self._find_related_incident(view, node, began_s, resumed_s, has_run=True)
@@ -268,7 +268,7 @@ class IncidentRecorder:
                     made.unsettled_groups.remove(group)
         self._open[made.id] = made
 
-    def _add_isolation(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
+    def _add_isolation(self, view: ClusterView, node: int, resumption: SuspensionReport, now_s: float) -> None:
         """Record that a lost node was only partitioned. If all lost nodes were, the incident is a network outage."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
@@ -303,7 +303,7 @@ class IncidentRecorder:
             self._failing.pop(group, None)
             return
         began_s, _, _ = self._failing.setdefault(group, (now_s, *failing))
-        if status.gives_up is None or not wants_online(view.intent(group)):
+        if status.gives_up is None or not is_desired_online(view.intent(group)):
             return
         if _is_late_retry(view, assigned.record, status):
             del self._failing[group]
@@ -341,7 +341,9 @@ class IncidentRecorder:
             return
         preempting_groups = {reason.subject for reason in now.reasons if reason.code == "preempted"}
         failed = (reason for reason in now.reasons if reason.code == "copy_failed")
-        preempting_groups |= {f"{reason.subject}{AT}{node_name(view, reason.node)}" for reason in failed}
+        preempting_groups |= {
+            f"{reason.subject}{INSTANCE_SEPARATOR}{node_name(view, reason.node)}" for reason in failed
+        }
         name = view.groups[group].record.name
         for known in self._open.values():
             if group not in known.unsettled_groups and any(

@@ -7,7 +7,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_past_reason, format_reason
 from quorate.model.base import MutableState
 from quorate.model.monitoring.incident import IncidentGroup, IncidentOutcome, PhaseDurations
-from quorate.model.resources.workload import is_as_desired, wants_online
+from quorate.model.resources.workload import is_desired_online, is_in_desired_state
 
 FINAL_OUTCOME_DELAY_S = 5.0
 """Seconds without a new placement decision after which a failed or on-hold group's outcome is considered final."""
@@ -75,7 +75,7 @@ class AffectedGroup(MutableState):
         if status is not None and status.stopped and self.stop_ordered_s is not None and self.stopped_s is None:
             self.stopped_s = now_s
             event_codes.append("stopped")
-        if not wants_online(view.intent(self.group)):
+        if not is_desired_online(view.intent(self.group)):
             self.finish("offline", now_s, "the group should not be online any more")
         elif now.phase == "hold":
             self.on_hold_since_s = now_s if self.on_hold_since_s is None else self.on_hold_since_s
@@ -95,7 +95,7 @@ class AffectedGroup(MutableState):
                 self.finish("failed", self.gave_up_s, format_reason(view, status.gives_up))
         elif any(one.awaits_check for one in status.resources.values()):
             pass  # the group has started, but its health check has not passed yet
-        elif is_as_desired(view.resources_of.get(self.group, {}).values(), view.intent(self.group), status):
+        elif is_in_desired_state(view.resources_of.get(self.group, {}).values(), view.intent(self.group), status):
             self.finish("online", now_s)
             event_codes.append("online")
         return event_codes
@@ -120,7 +120,7 @@ class AffectedGroup(MutableState):
         return IncidentGroup(
             id=self.group,
             name=self.name,
-            former=self.previous,
+            previous_owner=self.previous,
             owner=self.owner,
             outcome=self.outcome,
             why=self.why,

@@ -17,7 +17,7 @@ from quorate.core.quorum.outlook import quorum_summary
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.resources.workload import GroupSpec, Reason, wants_online
+from quorate.model.resources.workload import GroupSpec, Reason, is_desired_online
 
 
 def admission_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
@@ -50,7 +50,7 @@ def is_quarantine_overridden(view: ClusterView, node: int, wall_s: float) -> boo
         return True
     if node not in voters and _lacks_vote_of(view, node):
         return True
-    wanted = (known.record for group, known in view.stored_groups.items() if wants_online(view.intent(group)))
+    wanted = (known.record for group, known in view.stored_groups.items() if is_desired_online(view.intent(group)))
     return any(_is_down_without(view, group, node, wall_s) for group in wanted)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.membership.versions import software_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade, numbers
+from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade, parse_etcd_version
 
 
 def etcd_versions(view: ClusterView) -> EtcdVersions:
@@ -20,7 +20,9 @@ def etcd_versions(view: ClusterView) -> EtcdVersions:
     report = reports.get(coordinator.record.node) if coordinator is not None else None
     if report is not None and report.of_quorum_resource and view.quorum_spec.votes:
         members["the quorum resource"] = report.of_quorum_resource
-    return EtcdVersions(data=max((one.data for one in reports.values()), key=numbers, default=""), members=members)
+    return EtcdVersions(
+        data=max((one.data for one in reports.values()), key=parse_etcd_version, default=""), members=members
+    )
 
 
 def version_change_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:

@@ -20,8 +20,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label
 from quorate.model import keys
 from quorate.model.base import LocalValue
-from quorate.model.messages.message import with_kind
-from quorate.model.records import Guard, Unchanged, Write, guard
+from quorate.model.messages.message import with_node_prefix
+from quorate.model.records import Guard, KeyUnchanged, Write, unchanged_guard
 
 
 class EvictionWait(LocalValue):
@@ -107,12 +107,12 @@ def next_eviction_step(
         return NO_EVICTION_STEP  # a node that is up first leaves the cluster
     spec = known.record
     if groups_needing_fencing(view, node):
-        return EvictionWait(f"groups wait for the proof that {with_kind(spec.name)} is off")
+        return EvictionWait(f"groups wait for the proof that {with_node_prefix(spec.name)} is off")
     guards: list[Guard] = [
-        Unchanged(keys.COORDINATOR, coordinator.revision),
-        Unchanged(f"{keys.SPEC_NODE}{node}", known.revision),
-        Unchanged(f"{keys.INTENT_NODE}{node}", intent.revision),
-        guard(keys.member(node), member_record),
+        KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+        KeyUnchanged(f"{keys.SPEC_NODE}{node}", known.revision),
+        KeyUnchanged(f"{keys.INTENT_NODE}{node}", intent.revision),
+        unchanged_guard(keys.member_key(node), member_record),
     ]
     eviction = intent.record.eviction
     if member is None and not spec.votes and not spec.vote_pending:
@@ -121,4 +121,4 @@ def next_eviction_step(
             writes += node_deletion_writes(view, spec, eviction_tombstone(eviction, spec, at, at_s), guards)
         return EvictionCommit(tuple(guards), tuple(writes), removes=is_last)
     obstacle = vote_removal_obstacle(view, node)
-    return EvictionWait(f"{with_kind(spec.name)} keeps its vote: {obstacle}" if obstacle else "")
+    return EvictionWait(f"{with_node_prefix(spec.name)} keeps its vote: {obstacle}" if obstacle else "")

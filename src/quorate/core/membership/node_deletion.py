@@ -13,9 +13,9 @@ from typing import Final
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.cluster.nodes import EvictedNode, Eviction, NodeSpec
-from quorate.model.records import Delete, Guard, Put, Write, guard
-from quorate.model.resources.node_values import node_of
+from quorate.model.cluster.nodes import EvictedNode, EvictionRequest, NodeSpec
+from quorate.model.records import Delete, Guard, Put, Write, unchanged_guard
+from quorate.model.resources.node_values import override_node
 from quorate.model.security.shared_keys import next_rotation
 
 MAX_CLEANUP_WRITES: Final = 500
@@ -23,7 +23,7 @@ MAX_CLEANUP_BYTES: Final = 512 << 10
 """The maximum number of writes, and their approximate size, in one cleanup transaction. etcd allows more."""
 
 
-def eviction_tombstone(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> EvictedNode:
+def eviction_tombstone(eviction: EvictionRequest, spec: NodeSpec, at: str, at_s: float) -> EvictedNode:
     """Return the tombstone of an evicted node, by which the cluster recognizes its machine later."""
     return EvictedNode(
         node=spec.node,
@@ -58,14 +58,20 @@ def _references(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterat
     for group, group_known in view.stored_groups.items():
         if node in group_known.record.preferred_owners:
             key, left = keys.SPEC_GROUP + group, tuple(n for n in group_known.record.preferred_owners if n != node)
-            yield Put(key, encode(replace(group_known.record, preferred_owners=left))), (guard(key, group_known),)
+            yield (
+                Put(key, encode(replace(group_known.record, preferred_owners=left))),
+                (unchanged_guard(key, group_known),),
+            )
     for resource, known in view.stored_resources.items():
         spec, key = known.record, keys.SPEC_RESOURCE + resource
         # An empty list would allow every node, so the last owner stays.
         owners = tuple(n for n in spec.possible_owners if n != node) or spec.possible_owners
-        values = {name: value for name, value in spec.properties.items() if node_of(name) != str(node)}
+        values = {name: value for name, value in spec.properties.items() if override_node(name) != str(node)}
         if (owners, values) != (spec.possible_owners, spec.properties):
-            yield Put(key, encode(replace(spec, possible_owners=owners, properties=values))), (guard(key, known),)
+            yield (
+                Put(key, encode(replace(spec, possible_owners=owners, properties=values))),
+                (unchanged_guard(key, known),),
+            )
     for key in statuses:
         yield Delete(key), ()
 
@@ -73,15 +79,15 @@ def _references(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterat
 def node_deletion_writes(view: ClusterView, spec: NodeSpec, evicted: EvictedNode, guards: list[Guard]) -> list[Write]:
     """Return the etcd writes that delete an evicted node and start a key rotation; extend `guards` for them."""
     node, begun = spec.node, view.key_change
-    guards.append(guard(keys.KEY_CHANGE, begun))
+    guards.append(unchanged_guard(keys.KEY_ROTATION, begun))
     return [
-        Put(f"{keys.EVICTED}{node}", encode(evicted)),
+        Put(f"{keys.EVICTED_NODE}{node}", encode(evicted)),
         Delete(f"{keys.SPEC_NODE}{node}"),
-        Delete(keys.name("node", spec.name)),
+        Delete(keys.name_index_key("node", spec.name)),
         Delete(f"{keys.INTENT_NODE}{node}"),
-        Delete(keys.member(node)),
-        Delete(keys.join(node)),
+        Delete(keys.member_key(node)),
+        Delete(keys.join_request_key(node)),
         Delete(f"{keys.NODE_FAILURES}{node}"),
-        Delete(keys.fencing(node)),
-        Put(keys.KEY_CHANGE, encode(next_rotation(begun.record if begun is not None else None))),
+        Delete(keys.fencing_history_key(node)),
+        Put(keys.KEY_ROTATION, encode(next_rotation(begun.record if begun is not None else None))),
     ]

@@ -17,8 +17,8 @@ from quorate.core.authority.step_context import peer_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
-from quorate.model.cluster.membership import NodeFailures
-from quorate.model.records import Guard, Put, Unchanged, guard
+from quorate.model.cluster.membership import NodeFailureHistory
+from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 FAILURE_WINDOW_S: Final = 3600.0
 """Sliding window in which a node's failures count toward quarantine, in seconds."""
@@ -76,10 +76,10 @@ def _counts_node_failures(view: ClusterView) -> bool:
     return quarantine_threshold(view) > 0 or (view.cluster is not None and view.cluster.record.expulsion_limit > 0)
 
 
-def failures_of(view: ClusterView, node: int) -> NodeFailures:
+def failures_of(view: ClusterView, node: int) -> NodeFailureHistory:
     """Return the recorded failure history of a node; an empty one if it has none."""
     known = view.node_failures.get(node)
-    return known.record if known is not None else NodeFailures()
+    return known.record if known is not None else NodeFailureHistory()
 
 
 def _recent_failures(view: ClusterView, node: int, wall_s: float) -> list[float]:
@@ -125,18 +125,18 @@ def failure_count_transaction(
         is_victim = peer_of(member.record) in outage.victims
         # The heartbeat about the end of a clean stop can arrive before the record of its beginning.
         has_stopped = member.record.proof == "ended" and view.node_intent(node).stopping
-        guards.append(guard(f"{keys.INTENT_NODE}{node}", view.node_intents.get(node)))
+        guards.append(unchanged_guard(f"{keys.INTENT_NODE}{node}", view.node_intents.get(node)))
         if not (has_stopped or is_rejoining(view, node) or (is_victim and node in outage.heard)):
             expulsions = (*expulsions, wall_s)[-MAX_RECORDED_FAILURES:]
         failures = (
             failures_of(view, node).failures if is_victim or has_stopped else (*recent, wall_s)[-MAX_RECORDED_FAILURES:]
         )
-        made = NodeFailures(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
-        guards.append(guard(key, known))
-        guards += [Unchanged(keys.member(node), member.revision), *view.authority.eviction_guards(node)]
+        made = NodeFailureHistory(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
+        guards.append(unchanged_guard(key, known))
+        guards += [KeyUnchanged(keys.member_key(node), member.revision), *view.authority.eviction_guards(node)]
         writes.append(Put(key, encode(made)))
     if coordinator is not None and writes:
-        guards.append(Unchanged(keys.COORDINATOR, coordinator.revision))
+        guards.append(KeyUnchanged(keys.COORDINATOR, coordinator.revision))
     return tuple(guards), tuple(writes)
 
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Problem, error
 
 PROPERTY_FUNCTIONAL_LEVELS: Final = {
@@ -26,7 +26,7 @@ class ReleaseRange(LocalValue):
     lowest: int
 
 
-def release_range(active: Iterable[Software]) -> ReleaseRange | None:
+def release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
     """Return the range of releases with which all active nodes are compatible; None if there are none.
 
     `highest` is the oldest release that a node runs. `lowest` is the oldest release that every node supports.
@@ -37,13 +37,13 @@ def release_range(active: Iterable[Software]) -> ReleaseRange | None:
     return ReleaseRange(min(one.release for one in found), max(one.lowest_release for one in found))
 
 
-def software_of(view: ClusterView, node: int) -> Software:
+def software_of(view: ClusterView, node: int) -> SoftwareInfo:
     """Return the software that the node last reported. A node without a report counts as one with version 1.0.0."""
     known = view.software.get(node)
-    return known.record if known is not None else Software()
+    return known.record if known is not None else SoftwareInfo()
 
 
-def active_software(view: ClusterView, without: int = 0) -> tuple[Software, ...]:
+def active_software(view: ClusterView, without: int = 0) -> tuple[SoftwareInfo, ...]:
     """Return the software of all nodes that are up, except the node `without`."""
     return tuple(software_of(view, node) for node in sorted(view.authority.up()) if node != without)
 
@@ -68,10 +68,10 @@ def functional_level_problems(view: ClusterView, kind: str, names: Iterable[str]
 
 def version_to_install(view: ClusterView) -> str:
     """Return the version of Quorate that works together with all active nodes; empty if no node has reported it yet."""
-    return min(active_software(view), key=lambda software: software.release, default=Software()).version
+    return min(active_software(view), key=lambda software: software.release, default=SoftwareInfo()).version
 
 
-def incompatibility_reason(view: ClusterView, node: int, offered: Software) -> str:
+def incompatibility_reason(view: ClusterView, node: int, offered: SoftwareInfo) -> str:
     """Return a message that says why a node with the software `offered` may not join; empty if it may."""
     level = functional_level(view)
     if offered.release < level:

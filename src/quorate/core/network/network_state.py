@@ -12,7 +12,13 @@ from collections.abc import Mapping
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.cluster.topology import AdapterStatus, InterfaceState, NetworkSpec, NetworkState, PathsStatus
+from quorate.model.cluster.topology import (
+    AdapterStatus,
+    HeartbeatPathsStatus,
+    InterfaceState,
+    NetworkSpec,
+    NetworkState,
+)
 
 
 class NetworkInterface(LocalValue):
@@ -98,7 +104,7 @@ def _reported_peers(view: ClusterView, network: NetworkSpec, node: int) -> tuple
     member = view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return None
-    status: PathsStatus = known.record
+    status: HeartbeatPathsStatus = known.record
     row = status.heard.get(network.id)
     newer = (other for other, one in view.authority.members.items() if one.record.incarnation not in status.missed)
     return None if row is None else (*row, *newer)

@@ -27,7 +27,7 @@ from quorate.core.view.clones import instance_obstacle, nodes_with_required_inst
 from quorate.core.view.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_node
-from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online
+from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, is_desired_online
 
 CLONE_INSTANCE_REASON_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
 """Reason codes that exclude a node because a clone instance that the group needs is not healthy there."""
@@ -203,7 +203,7 @@ def requirements_of(
     `runs` says whether the group will run on the node; if None, its desired state decides. A group that does not run
     needs an owner, but capacity and affinity rules do not apply. If `room` is False, capacity is ignored.
     """
-    runs = wants_online(placement_state.view.intent(group.id)) if runs is None else runs
+    runs = is_desired_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})
     own = instance_node(group.id)
     return Requirements(

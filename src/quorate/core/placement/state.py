@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.occupancy import NodeLoad, Occupancy, allocation_of, allocation_on
-from quorate.model.cluster.fault_domains import KINDS, FaultDomainKind
+from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomainKind
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
 
@@ -75,7 +75,7 @@ class PlacementState:
             for node, known in self.view.nodes.items()
         }
         number = 1
-        for depth, kind in enumerate(KINDS, 1):
+        for depth, kind in enumerate(FAULT_DOMAIN_KINDS, 1):
             places = {node: path[:depth] for node, path in paths.items()}
             if len(set(places.values())) > number:
                 found[kind] = places

@@ -7,14 +7,14 @@ from collections.abc import Collection
 from typing import Final
 
 from quorate.model.base import replace
-from quorate.model.problems import Problem, error, quoted
+from quorate.model.problems import Problem, error, quote_name
 from quorate.model.resources.group_data import (
     MAX_ATTRIBUTE_BYTES,
-    MAX_ATTRIBUTES,
-    MAX_GROUP_BYTES,
-    MAX_KEYS,
+    MAX_GROUP_DATA_BYTES,
+    MAX_IDEMPOTENCY_KEYS,
+    MAX_KEYS_PER_GROUP,
+    MAX_NODE_ATTRIBUTES,
     MAX_VALUE_BYTES,
-    REMEMBERED_WRITES,
     GroupData,
     NodeAttribute,
     StoredValue,
@@ -28,7 +28,7 @@ def validate_key_name(name: str) -> Problem | None:
     """Return an error if the name of a group's shared key or lock is invalid, otherwise None."""
     if len(name) <= MAX_KEY_NAME_LENGTH and _NAME.fullmatch(name):
         return None
-    return error("group_key_name", where="name", name=quoted(name), most=MAX_KEY_NAME_LENGTH)
+    return error("group_key_name", where="name", name=quote_name(name), most=MAX_KEY_NAME_LENGTH)
 
 
 def apply_key_write(
@@ -46,7 +46,7 @@ def apply_key_write(
     known = data.keys.get(name)
     current = str(known.version) if known is not None else "0"
     if condition and condition != current:
-        return error("group_key_changed", where=name, key=name, version=current, expected=quoted(condition))
+        return error("group_key_changed", where=name, key=name, version=current, expected=quote_name(condition))
     version = data.version + 1
     stored = {other: entry for other, entry in data.keys.items() if other != name}
     if value is not None:
@@ -54,8 +54,8 @@ def apply_key_write(
             return error("group_key_too_large", where=name, key=name, size=len(value), most=MAX_VALUE_BYTES)
         stored[name] = StoredValue(value=value, version=version)
         size_bytes = sum(len(other) + len(entry.value) for other, entry in stored.items())
-        if len(stored) > MAX_KEYS or size_bytes > MAX_GROUP_BYTES:
-            return error("group_keys_full", where=name, keys=MAX_KEYS, size=MAX_GROUP_BYTES)
+        if len(stored) > MAX_KEYS_PER_GROUP or size_bytes > MAX_GROUP_DATA_BYTES:
+            return error("group_keys_full", where=name, keys=MAX_KEYS_PER_GROUP, size=MAX_GROUP_DATA_BYTES)
     return _written(replace(data, keys=stored), request)
 
 
@@ -82,12 +82,12 @@ def apply_attribute_write(
     }
     if value is not None:
         kept[key] = NodeAttribute(value=value, incarnation=incarnation)
-        if len(kept) > MAX_ATTRIBUTES or max(len(key), len(value.encode())) > MAX_ATTRIBUTE_BYTES:
-            return error("node_attributes_full", where=key, most=MAX_ATTRIBUTES, size=MAX_ATTRIBUTE_BYTES)
+        if len(kept) > MAX_NODE_ATTRIBUTES or max(len(key), len(value.encode())) > MAX_ATTRIBUTE_BYTES:
+            return error("node_attributes_full", where=key, most=MAX_NODE_ATTRIBUTES, size=MAX_ATTRIBUTE_BYTES)
     return _written(replace(data, attributes=kept), request)
 
 
 def _written(data: GroupData, request: str) -> GroupData:
     version = data.version + 1
-    newest = [*data.writes.items(), (request, version)][-REMEMBERED_WRITES:]
+    newest = [*data.writes.items(), (request, version)][-MAX_IDEMPOTENCY_KEYS:]
     return replace(data, version=version, writes=dict(newest))

@@ -23,7 +23,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue
-from quorate.model.quorum.light_witness import BOTH, CLOSED, LightRecord
+from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE, LightWitnessRecord
 
 RECORD_LOST_MESSAGE: Final = "the record of the light witness is lost"
 RECORD_ROLLED_BACK_MESSAGE: Final = "the record of the light witness is older than the one that this node has seen"
@@ -33,7 +33,7 @@ class WitnessInputs(LocalValue):
     """One node's view of its etcd member, the other voter, and the tie-breaker record on the light witness."""
 
     node: int
-    record: LightRecord | None
+    record: LightWitnessRecord | None
     """The record of the light witness as this node last read it; None if there is no record."""
     seen: int
     """The highest generation of the witness record that this node has read. A lower one means a rollback."""
@@ -51,8 +51,8 @@ class WitnessInputs(LocalValue):
     """True if the other node reports, in its current incarnation, that it has applied its own vote."""
     confirmed: bool = False
     """True if the store has committed a change since this node knew of both votes, and no vote is being changed."""
-    wanted: int = BOTH
-    """Desired witness record: `BOTH`, the only node that keeps its vote, or `CLOSED` if no longer in use."""
+    wanted: int = HOLDER_EITHER_NODE
+    """Desired witness record: `HOLDER_EITHER_NODE`, the only node that keeps its vote, or `HOLDER_CLOSED` if no longer in use."""
     coordinates: bool = False
     doubt: bool = False
     """True if an unconfirmed write of this node to the witness record may still be applied."""
@@ -95,7 +95,7 @@ class ArbitrationDelays(LocalValue):
 
 
 def light_witness_step(
-    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightRecord | None
+    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
 ) -> LightWitnessStep | None:
     """Return this node's next action in the light-witness tie-breaker protocol; None if there is none.
 
@@ -116,8 +116,8 @@ def light_witness_step(
 def _step_with_quorum(inputs: WitnessInputs) -> LightWitnessStep | None:
     record = inputs.record
     whole = inputs.voters == "both" and inputs.applied and inputs.confirmed
-    if record is None or record.holder == CLOSED:
-        opens = inputs.wanted != CLOSED and (inputs.voters == "alone" or (whole and inputs.coordinates))
+    if record is None or record.holder == HOLDER_CLOSED:
+        opens = inputs.wanted != HOLDER_CLOSED and (inputs.voters == "alone" or (whole and inputs.coordinates))
         return ReplaceWitnessRecord(inputs.node) if opens else None
     if record.holder == inputs.wanted:
         # Replace the record before a vote is removed, so that a late write of *both* by this node fails.
@@ -126,15 +126,15 @@ def _step_with_quorum(inputs: WitnessInputs) -> LightWitnessStep | None:
             if inputs.wanted == inputs.node and inputs.doubt and inputs.voters == "both"
             else None
         )
-    if record.holder == BOTH:
+    if record.holder == HOLDER_EITHER_NODE:
         return ReplaceWitnessRecord(inputs.wanted) if inputs.coordinates or inputs.wanted == inputs.node else None
     if record.holder != inputs.node:
         return None  # only the node that the record names knows which changes it has made alone
-    return ReplaceWitnessRecord(inputs.wanted) if whole or inputs.wanted == CLOSED else None
+    return ReplaceWitnessRecord(inputs.wanted) if whole or inputs.wanted == HOLDER_CLOSED else None
 
 
 def _step_without_quorum(
-    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightRecord | None
+    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
 ) -> LightWitnessStep | None:
     record = inputs.record
     if inputs.voters != "both":
@@ -145,7 +145,7 @@ def _step_without_quorum(
         )
     if record is None:
         return WitnessWait("the light witness has no record of this cluster")
-    if record.holder not in {BOTH, inputs.node}:
+    if record.holder not in {HOLDER_EITHER_NODE, inputs.node}:
         return WitnessWait(f"node {record.holder} may have changes that are missing on this node")
     if inputs.silent_s < waiting_times.suspicion_s + (0.0 if inputs.head_start else waiting_times.behind_s):
         return WitnessWait("the other node may still be active")

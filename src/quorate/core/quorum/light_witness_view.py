@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label
-from quorate.model.quorum.configuration import LIGHT_KINDS
-from quorate.model.quorum.light_witness import BOTH, CLOSED
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
+from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
 
 
 def should_give_up_vote(view: ClusterView, node: int) -> bool:
@@ -21,12 +21,12 @@ def should_give_up_vote(view: ClusterView, node: int) -> bool:
 def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
     """Return the value that the witness record should hold. `other` is the second voter; 0 if there is none."""
     if view.quorum_spec.model != "light_witness":
-        return CLOSED
+        return HOLDER_CLOSED
     if not other:
         return node
     own_gives_up, other_gives_up = should_give_up_vote(view, node), should_give_up_vote(view, other)
     if own_gives_up == other_gives_up:
-        return BOTH
+        return HOLDER_EITHER_NODE
     return other if own_gives_up else node
 
 
@@ -46,7 +46,12 @@ def may_continue_alone(view: ClusterView, node: int) -> bool:
     """Return True if `node` reports that it reaches the light witness and could win it if its peer failed."""
     status = view.quorum_status(node)
     known = view.nodes.get(node)
-    allowed = status is not None and status.reached and status.record_opened and status.seen_holder in {BOTH, node}
+    allowed = (
+        status is not None
+        and status.reached
+        and status.record_opened
+        and status.seen_holder in {HOLDER_EITHER_NODE, node}
+    )
     return view.quorum_spec.model == "light_witness" and allowed and known is not None and bool(known.record.votes)
 
 
@@ -69,10 +74,10 @@ def is_record_converged(view: ClusterView) -> bool:
     With another quorum model, return True once the light witness was removed from the configuration.
     """
     if view.quorum_spec.model != "light_witness":
-        return view.quorum_spec.kind not in LIGHT_KINDS
+        return view.quorum_spec.kind not in LIGHT_WITNESS_STORAGE_KINDS
     voters = sorted(view.authority.voters & view.authority.up().keys())
     statuses = [status for node in voters if (status := view.quorum_status(node)) is not None]
-    wanted = BOTH if len(view.authority.voters) > 1 else voters[0] if voters else BOTH
+    wanted = HOLDER_EITHER_NODE if len(view.authority.voters) > 1 else voters[0] if voters else HOLDER_EITHER_NODE
     return len(statuses) == len(voters) and all(
         f.reached and f.record_opened and f.seen_holder == wanted for f in statuses
     )
@@ -80,7 +85,7 @@ def is_record_converged(view: ClusterView) -> bool:
 
 def light_witness_problem(view: ClusterView) -> str:
     """Return a message that says why the light witness could not break a tie now; empty if it could."""
-    named = BOTH
+    named = HOLDER_EITHER_NODE
     for node in sorted(view.authority.voters & view.authority.up().keys()):
         status = view.quorum_status(node)
         if status is None:
@@ -90,7 +95,7 @@ def light_witness_problem(view: ClusterView) -> str:
         if not status.record_opened:
             return status.problem or "the record of the light witness is not ready yet"
         named = status.seen_holder or named
-    if named != BOTH and len(view.authority.voters) > 1:
+    if named != HOLDER_EITHER_NODE and len(view.authority.voters) > 1:
         return (
             f"the record of the light witness names {node_label(view, named)}, so only that node could continue alone"
         )

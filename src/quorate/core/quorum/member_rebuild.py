@@ -13,7 +13,7 @@ from quorate.core.authority.messages import Heard
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 
 DUPLICATE_NODE_DETECTION_S: Final = 60.0
 """If a node's previous machine still runs, other nodes notice it within this many seconds."""
@@ -49,7 +49,7 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
     return next(spec for spec in voters.values() if spec.node != node)
 
 
-def can_resync_member(other: Heard, seen: MemberLog | None) -> bool:
+def can_resync_member(other: Heard, seen: RaftLogPosition | None) -> bool:
     """Return True if the only other etcd voter can resync an empty member. `seen` is its last known Raft log.
 
     A member that is still leader remembers the previous log of the empty member, and would make it exit.

@@ -13,7 +13,7 @@ from typing import Final, Literal
 
 from quorate.core.authority.messages import Heard
 from quorate.model.base import LocalValue
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 
 RESPONSE_TIMEOUT_S: Final = 2.0
 """How long a node waits for responses from the other voters before its member starts, in seconds.
@@ -62,13 +62,15 @@ class DataMismatch(LocalValue):
 StartDecision = Literal["start"] | LogRollback | LogAheadOfCluster | DelayStart
 
 
-def detect_rollback(own: MemberLog | None, heard: Iterable[Heard]) -> LogRollback | None:
+def detect_rollback(own: RaftLogPosition | None, heard: Iterable[Heard]) -> LogRollback | None:
     """Return a rollback decision if peers have seen a longer Raft log than the local etcd member has, or None."""
     seen_by = {one.peer.node for one in heard if one.seen_log is not None and own and own.is_older_than(one.seen_log)}
     return LogRollback(tuple(sorted(seen_by))) if seen_by else None
 
 
-def detect_local_rollback(own: MemberLog, remembered_log: MemberLog | None, node: int) -> LogRollback | None:
+def detect_local_rollback(
+    own: RaftLogPosition, remembered_log: RaftLogPosition | None, node: int
+) -> LogRollback | None:
     """Return a rollback decision if the local Raft log is shorter than this node remembers; otherwise None.
 
     Then only the etcd data directory was rolled back, not the rest of the node's state. Without this check, the cluster
@@ -78,7 +80,7 @@ def detect_local_rollback(own: MemberLog, remembered_log: MemberLog | None, node
 
 
 def rollback_requiring_stop(
-    own: MemberLog | None, heard: Collection[Heard], voters: int, *, led: bool
+    own: RaftLogPosition | None, heard: Collection[Heard], voters: int, *, led: bool
 ) -> LogRollback | None:
     """Return a rollback decision if the running etcd member must stop because its log was rolled back, or None.
 
@@ -106,9 +108,9 @@ def seems_quorate_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
 
 
 def decide_member_start(
-    own: MemberLog | None,
+    own: RaftLogPosition | None,
     heard: Iterable[Heard],
-    seen: Mapping[int, MemberLog],
+    seen: Mapping[int, RaftLogPosition],
     others: Collection[int],
     waited_s: float,
 ) -> StartDecision:

@@ -9,7 +9,7 @@ from quorate.core.quorum.votes import failure_tolerance, has_majority, majority_
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
-from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID
 
 QUORUM_RESOURCE_NAME = "quorum resource"
 WITNESS_HOST_NAME = "witness host"
@@ -17,7 +17,7 @@ WITNESS_HOST_NAME = "witness host"
 
 def voter_name(view: ClusterView, voter: int) -> str:
     """Return the display name of a voter: the name of its node, "witness host" or "quorum resource"."""
-    if voter != QUORUM_VOTER:
+    if voter != QUORUM_RESOURCE_VOTER_ID:
         return node_name(view, voter)
     return WITNESS_HOST_NAME if view.quorum_spec.kind == "witness" else QUORUM_RESOURCE_NAME
 
@@ -29,7 +29,7 @@ def storage_vote_obstacle(view: ClusterView) -> str:
     """
     if view.quorum_spec.kind == "witness":
         return _witness_vote_obstacle(view)
-    if view.quorum_spec.kind in LIGHT_KINDS:
+    if view.quorum_spec.kind in LIGHT_WITNESS_STORAGE_KINDS:
         return ""  # a light witness has no etcd member that could get a vote
     holder = view.quorum_holder()
     for node in sorted(view.authority.up()):
@@ -87,7 +87,7 @@ def forced_out_voters(view: ClusterView) -> frozenset[int] | None:
     if view.forced is None:
         return None
     lost = view.forced.record.without
-    return frozenset(v for v in lost if v in view.nodes or (v == QUORUM_VOTER and view.quorum_spec.kind))
+    return frozenset(v for v in lost if v in view.nodes or (v == QUORUM_RESOURCE_VOTER_ID and view.quorum_spec.kind))
 
 
 class QuorumSummary(LocalValue):
@@ -114,7 +114,7 @@ def failure_tolerance_after(view: ClusterView, lost: frozenset[int]) -> int:
     """
     left = surviving_voters(view, lost)
     further = failure_tolerance(view.authority.voters, left)
-    lets = view.quorum_spec.model == "light_witness" and QUORUM_VOTER not in lost
+    lets = view.quorum_spec.model == "light_witness" and QUORUM_RESOURCE_VOTER_ID not in lost
     if further == 0 and lets and all(keeps_quorum_without(view, lost | {voter}) for voter in left):
         further = min(1, len(left) - 1)
     return further
@@ -129,10 +129,10 @@ def surviving_voters(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
     lost_voters = set(lost)
     left = set(view.voters_up()) - lost_voters
     holder = view.quorum_holder()
-    if QUORUM_VOTER in left and holder in lost_voters:
+    if QUORUM_RESOURCE_VOTER_ID in left and holder in lost_voters:
         successors = (node for node in view.authority.up() if node not in lost_voters)
         if not any((status := view.quorum_status(node)) is not None and status.reached for node in successors):
-            left.discard(QUORUM_VOTER)
+            left.discard(QUORUM_RESOURCE_VOTER_ID)
     return frozenset(left)
 
 

@@ -10,8 +10,8 @@ from collections.abc import Collection
 from quorate.core.authority.forced_epoch import timeline_of
 from quorate.core.authority.messages import Heard
 from quorate.model.base import LocalValue
-from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.member_log import RaftLogPosition
 
 
 class ForceQuorumPlan(LocalValue):
@@ -39,7 +39,7 @@ def nodes_with_etcd_leader(epoch: int, heard: Collection[Heard]) -> frozenset[in
 
 def plan_force_quorum(
     node: int,
-    log: MemberLog | None,
+    log: RaftLogPosition | None,
     heard: Collection[Heard],
     *,
     nodes: Collection[int],
@@ -54,7 +54,7 @@ def plan_force_quorum(
     """
     reachable = {one.peer.node: one for one in heard if not one.silent}
     absent = frozenset(nodes) - {node, *reachable}
-    if any(one.log_led or one.acting for one in reachable.values()) or voters <= {QUORUM_VOTER}:
+    if any(one.log_led or one.acting for one in reachable.values()) or voters <= {QUORUM_RESOURCE_VOTER_ID}:
         return None
     if not is_blocked and (not absent or voters == {node}):
         return None

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 
 def is_giving_up_vote(view: ClusterView, node: int) -> bool:
@@ -28,4 +28,8 @@ def must_give_up_vote(view: ClusterView, node: int) -> bool:
         return False
     stopped = {node} | {other for other in view.nodes if view.node_intent(other).stopping}
     voters, left = view.authority.voters | stopped, view.voters_up() - stopped
-    return bool(left - {QUORUM_VOTER}) and not has_majority(voters, left) and has_majority(voters - stopped, left)
+    return (
+        bool(left - {QUORUM_RESOURCE_VOTER_ID})
+        and not has_majority(voters, left)
+        and has_majority(voters - stopped, left)
+    )

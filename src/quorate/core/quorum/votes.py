@@ -15,7 +15,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumModel
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumModel
 
 MAX_VOTERS: Final = 7
 """The maximum number of voters in the cluster database.
@@ -61,7 +61,7 @@ def removable_voters(voters: frozenset[int], up: frozenset[int]) -> frozenset[in
 
 
 class StoreMember(LocalValue):
-    """An entry of etcd's member list. `voter` is its node number, `QUORUM_VOTER`, or -1 if unknown."""
+    """An entry of etcd's member list. `voter` is its node number, `QUORUM_RESOURCE_VOTER_ID`, or -1 if unknown."""
 
     id: int
     voter: int
@@ -242,7 +242,7 @@ def next_vote_step(vote_state: VoteState) -> VoteStep | None:
 
 def _forced_quorum_step(vote_state: VoteState) -> VoteStep | None:
     lost = vote_state.forced_without
-    if lost is None or not (vote_state.forced_by_voter or lost - {QUORUM_VOTER} <= _up(vote_state)):
+    if lost is None or not (vote_state.forced_by_voter or lost - {QUORUM_RESOURCE_VOTER_ID} <= _up(vote_state)):
         return None
     previous = lost | _voters(vote_state)
     return ClearForcedQuorum() if has_majority(previous, _voters(vote_state) & _up(vote_state)) else None
@@ -252,7 +252,7 @@ def _forced_quorum_step(vote_state: VoteState) -> VoteStep | None:
 
 
 def _quorum_step(vote_state: VoteState) -> VoteStep | None:
-    mine = next((member for member in vote_state.members if member.voter == QUORUM_VOTER), None)
+    mine = next((member for member in vote_state.members if member.voter == QUORUM_RESOURCE_VOTER_ID), None)
     if vote_state.model == "node_majority":
         return _remove_quorum_resource(vote_state, mine)
     if vote_state.model == "light_witness":
@@ -263,23 +263,26 @@ def _quorum_step(vote_state: VoteState) -> VoteStep | None:
     if mine.learner:
         if (vote_state.lacks_data or vote_state.is_empty) and vote_state.quorum_member == name:
             return RemoveMember(
-                mine.id, QUORUM_VOTER
+                mine.id, QUORUM_RESOURCE_VOTER_ID
             )  # the member ran before, and can never start again without its data
         if vote_state.quorum_member != name or not vote_state.quorum_pending:
-            if _pending(vote_state) - {QUORUM_VOTER}:
+            if _pending(vote_state) - {QUORUM_RESOURCE_VOTER_ID}:
                 return VoteWait("another vote is being changed")
             return RecordQuorumVote(votes=False, pending=True, member=name)
         if vote_state.placed and not mine.in_place:
             return RemoveMember(
-                mine.id, QUORUM_VOTER
+                mine.id, QUORUM_RESOURCE_VOTER_ID
             )  # another node controls the storage by now, and a learner cannot move
         return PromoteLearner(mine.id)
     if vote_state.lacks_data and vote_state.quorum_votes:
         return _begin_vote_removal(
-            QUORUM_VOTER, mine, vote_state, "the data of the quorum resource are missing on the quorum storage"
+            QUORUM_RESOURCE_VOTER_ID,
+            mine,
+            vote_state,
+            "the data of the quorum resource are missing on the quorum storage",
         )
     if vote_state.lacks_data and vote_state.quorum_pending:
-        return RemoveMember(mine.id, QUORUM_VOTER)
+        return RemoveMember(mine.id, QUORUM_RESOURCE_VOTER_ID)
     if not vote_state.quorum_votes or vote_state.quorum_pending or vote_state.quorum_member != name:
         return RecordQuorumVote(votes=True, pending=False, member=name)
     if vote_state.placed and not mine.in_place:
@@ -306,8 +309,8 @@ def _add_quorum_resource(vote_state: VoteState) -> VoteStep | None:
 def _remove_quorum_resource(vote_state: VoteState, mine: StoreMember | None) -> VoteStep | None:
     if mine is not None:
         if mine.learner or (vote_state.quorum_pending and not vote_state.quorum_votes):
-            return RemoveMember(mine.id, QUORUM_VOTER)
-        return _begin_vote_removal(QUORUM_VOTER, mine, vote_state, "the quorum resource still votes")
+            return RemoveMember(mine.id, QUORUM_RESOURCE_VOTER_ID)
+        return _begin_vote_removal(QUORUM_RESOURCE_VOTER_ID, mine, vote_state, "the quorum resource still votes")
     if vote_state.record_open:
         return VoteWait(vote_state.record_open)
     if vote_state.quorum_votes or vote_state.quorum_pending or vote_state.quorum_member or vote_state.storage:
@@ -354,7 +357,7 @@ def _nodes_to_remove(vote_state: VoteState) -> frozenset[int]:
     unwanted = {node for node in vote_state.nodes if not may_vote(node, vote_state)}
     if vote_state.dynamic and vote_state.model not in {"disk_only", "light_witness"}:
         dead = removable_voters(frozenset(voters), frozenset(_up(vote_state)))
-        unwanted |= dead - {QUORUM_VOTER}
+        unwanted |= dead - {QUORUM_RESOURCE_VOTER_ID}
     return frozenset(unwanted)
 
 
@@ -366,14 +369,14 @@ def _begin_vote_removal(voter: int, member: StoreMember, vote_state: VoteState, 
         return VoteWait(f"{waiting}: it is the last voter")
     if not has_majority(left, _up(vote_state)):
         return VoteWait(f"{waiting}: without it there would be no majority")
-    if voter == QUORUM_VOTER:
+    if voter == QUORUM_RESOURCE_VOTER_ID:
         return RecordQuorumVote(votes=False, pending=True, member=f"{member.id:x}")
     return RecordNodeVote(voter, votes=False, pending=True)
 
 
 def _pending(vote_state: VoteState) -> set[int]:
     found = {node for node, vote in vote_state.nodes.items() if vote.pending}
-    return found | ({QUORUM_VOTER} if vote_state.quorum_pending else set())
+    return found | ({QUORUM_RESOURCE_VOTER_ID} if vote_state.quorum_pending else set())
 
 
 def _voters(vote_state: VoteState) -> set[int]:
@@ -382,4 +385,4 @@ def _voters(vote_state: VoteState) -> set[int]:
 
 def _up(vote_state: VoteState) -> set[int]:
     found = {node for node, vote in vote_state.nodes.items() if vote.up}
-    return found | ({QUORUM_VOTER} if vote_state.runs else set())
+    return found | ({QUORUM_RESOURCE_VOTER_ID} if vote_state.runs else set())

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import Adoption, DurabilityRecord, ReplicaStatus, ReplicationRecord
+from quorate.model.resources.replication import DataAdoption, DurabilityRecord, ReplicaStatus, ReplicationRecord
 
 MAX_ABANDONED_DATA_IDS: Final = 8
 
@@ -34,7 +34,7 @@ def adoption_number(data: str) -> int:
 
 
 def with_adoption(
-    record: ReplicationRecord, wanted: Adoption, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
+    record: ReplicationRecord, wanted: DataAdoption, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
 ) -> ReplicationRecord:
     """Return the replication record that starts adopting one node's data as the authoritative data set.
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 
 from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaStatus, ReplicationRecord
+from quorate.model.resources.replication import DurabilityRecord, ReplicaStatus, ReplicationPosition, ReplicationRecord
 
 
 class MissingReports(LocalValue, kw_only=True):
@@ -23,7 +23,7 @@ class MissingReports(LocalValue, kw_only=True):
 
 def reported_positions(
     statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, number: int
-) -> dict[int, Position]:
+) -> dict[int, ReplicationPosition]:
     """Return, by node, the replication positions that are valid for the primary election `number`.
 
     `number` is the group's assignment number. Older reports are ignored, because the replica may have received more
@@ -39,7 +39,9 @@ def reported_positions(
     }
 
 
-def missing_reports(record: ReplicationRecord, positions: Mapping[int, Position]) -> tuple[MissingReports, ...]:
+def missing_reports(
+    record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
+) -> tuple[MissingReports, ...]:
     """Return which replicas must still report their positions before a primary can be chosen safely.
 
     For each recorded synchronous setting, a report from its primary is enough. Otherwise so many standbys must report
@@ -56,7 +58,9 @@ def missing_reports(record: ReplicationRecord, positions: Mapping[int, Position]
     return tuple(missing)
 
 
-def without_discarded(record: ReplicationRecord, positions: Mapping[int, Position]) -> dict[int, Position]:
+def without_discarded(
+    record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
+) -> dict[int, ReplicationPosition]:
     """Filter out the positions of replicas whose changes were discarded when data loss was accepted.
 
     Such a replica can return with a higher generation than the data with which the group continued. Call this only if
@@ -67,8 +71,8 @@ def without_discarded(record: ReplicationRecord, positions: Mapping[int, Positio
 
 
 def without_never_primary(
-    record: ReplicationRecord, positions: Mapping[int, Position], policy: DurabilityPolicy
-) -> dict[int, Position]:
+    record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], policy: DurabilityPolicy
+) -> dict[int, ReplicationPosition]:
     """Filter out the positions of replicas on `never_primary` nodes.
 
     Such a replica can be the most advanced one. But no commit has waited for it, so the others have all acknowledged
@@ -77,7 +81,7 @@ def without_never_primary(
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
 
-def most_advanced_node(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
+def most_advanced_node(positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]) -> int:
     """Return the node with the most advanced replica. `preferred` breaks ties."""
     top = max(positions.values())
     equal = [node for node, position in positions.items() if position == top]
@@ -87,7 +91,7 @@ def most_advanced_node(positions: Mapping[int, Position], preferred: Sequence[in
 def with_new_primary(
     record: ReplicationRecord,
     primary: int,
-    positions: Mapping[int, Position],
+    positions: Mapping[int, ReplicationPosition],
     policy: DurabilityPolicy,
     *,
     after_loss: bool = False,

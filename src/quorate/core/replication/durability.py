@@ -10,14 +10,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Position, ReplicationRecord
+from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, ReplicationPosition, ReplicationRecord
 
 
 class ActiveSyncSetting(LocalValue, kw_only=True):
     """The synchronous replication setting with which the primary acknowledges changes now."""
 
     setting: CommitQuorum
-    since: Position
+    since: ReplicationPosition
     """The primary's replication position when this synchronous replication setting took effect."""
 
 
@@ -88,7 +88,7 @@ def next_durability_step(
     record: ReplicationRecord,
     primary: int,
     active: ActiveSyncSetting,
-    followers: Mapping[int, Position],
+    followers: Mapping[int, ReplicationPosition],
     pending: PendingSyncSetting | None,
     policy: DurabilityPolicy,
     needing_resync: Collection[int],

@@ -8,12 +8,12 @@ from quorate.core.replication.adoption import adoption_number
 from quorate.core.replication.durability import ActiveSyncSetting
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import (
-    NO_DETAILS,
+    EMPTY_REPLICA_DETAILS,
     CommitQuorum,
-    Position,
     ReplicaDetails,
     ReplicaRequest,
     ReplicaStatus,
+    ReplicationPosition,
     ReplicationRecord,
 )
 from quorate.model.resources.workload import Assignment
@@ -29,7 +29,7 @@ class ReplicaState(LocalValue):
     """Sequence number of the operator's data adoption that this replica's data comes from; 0 if none."""
     used_generation: int = 0
     """The highest data generation that the resource type found elsewhere (as in an archive) during adoption."""
-    position: Position = ()
+    position: ReplicationPosition = ()
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
     complete: bool = False
@@ -41,13 +41,13 @@ class ReplicaState(LocalValue):
     """The active synchronous replication setting; None if no primary runs on this node."""
     order: int = 0
     """Sequence number of the last synchronous replication setting that the primary has confirmed."""
-    followers: Mapping[int, Position] = {}
+    followers: Mapping[int, ReplicationPosition] = {}
     """The position of each replica that follows this primary, by node."""
     problem: str = ""
     """A fault of the replica that has lasted some seconds, such as a failing operation; empty if none."""
     is_not_followed: bool = False
     """True if the last promotion failed, or the next would, because the synchronous standbys do not connect."""
-    details: ReplicaDetails = NO_DETAILS
+    details: ReplicaDetails = EMPTY_REPLICA_DETAILS
     request: str = ""
     """The id of the last user request that the replica has executed."""
 
@@ -107,7 +107,7 @@ class Promotion(LocalValue, kw_only=True):
 
     generation: int
     setting: CommitQuorum
-    reached: Position = ()
+    reached: ReplicationPosition = ()
     """The highest position that the replica has reported. Its data may have been replaced since."""
 
 

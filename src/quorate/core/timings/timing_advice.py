@@ -13,10 +13,10 @@ from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.cluster.lapses import PAUSES_KEPT_S
+from quorate.model.cluster.lapses import PAUSE_RETENTION_S
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
-from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.objects import LeaseChoice
 
@@ -59,7 +59,7 @@ def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
     witness. A file server can keep the lock of a lost holder for longer, which no node knows.
     """
     spec, voters = view.quorum_spec, view.authority.voters
-    nodes = voters - {QUORUM_VOTER}
+    nodes = voters - {QUORUM_RESOURCE_VOTER_ID}
     if len(nodes) < 2 or has_majority(voters, nodes - {min(nodes)}) or spec.kind in {"", "witness"}:
         return timings.takeover_bound_s
     if spec.model == "light_witness":
@@ -79,7 +79,7 @@ def short_lease_warnings(view: ClusterView, timings: Timings, wall_s: float) -> 
         for pause in view.lapses[node].record.pauses:
             length_s = pause.length_ms / 1000
             needs_longer_lease = timings.lease_s - timings.heartbeat_s < length_s <= MAX_LEASE_S / LEASE_SAFETY_FACTOR
-            if needs_longer_lease and pause.at_s > wall_s - PAUSES_KEPT_S:
+            if needs_longer_lease and pause.at_s > wall_s - PAUSE_RETENTION_S:
                 too_long.setdefault((node, pause.kind), []).append(length_s)
     lease_s = math.ceil(LEASE_SAFETY_FACTOR * max(map(max, too_long.values()), default=0.0))
     return [

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from quorate.core.validation.measurements import Measurements, machine_location
 from quorate.core.validation.networks import common_networks
 from quorate.model.base import LocalValue
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 
 
 class ProposedNode(LocalValue):
@@ -88,5 +88,5 @@ def _resolve_subnets(given: Mapping[str, str], common: Mapping[str, str], proble
             found[name] = subnet
         else:
             known = ", ".join(common) or "none"
-            problems.append(error("subnet_not_common", where=f"network.{name}", given=quoted(text), known=known))
+            problems.append(error("subnet_not_common", where=f"network.{name}", given=quote_name(text), known=known))
     return found

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.resources.clones import AT, instance_id, instance_node, stored_id
-from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
+from quorate.model.resources.clones import INSTANCE_SEPARATOR, instance_id, instance_node, strip_instance_suffix
+from quorate.model.resources.workload import GroupSpec, Reason, is_desired_online, should_be_online
 
 InstanceHealth = Literal["works", "starts", "failed", "absent"]
 """Health of a clone instance: `starts` includes restarts, and `failed` means that no restart is left.
@@ -59,7 +59,7 @@ def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason 
 def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
     needed = view.cloned_groups.get(name.casefold())
     intent = view.intent(needed.id) if needed is not None else None
-    if needed is None or intent is None or not wants_online(intent) or node in intent.stopped_on:
+    if needed is None or intent is None or not is_desired_online(intent) or node in intent.stopped_on:
         return Reason(code="copy_stopped", node=node, subject=name)
     health = instance_health(view, instance_id(needed.id, node))
     code = "copy_starts" if health == "starts" else "copy_failed" if health == "failed" else "copy_absent"
@@ -84,12 +84,12 @@ def _is_coming(view: ClusterView, why: Reason | None) -> bool:
         return why is not None and why.code == "copy_starts"
     needed = view.cloned_groups[why.subject.casefold()]
     known = view.assignments.get(instance_id(needed.id, why.node))
-    return needed.copies >= len(view.nodes) and (known is None or not view.owner_is_up(known.record))
+    return needed.instances >= len(view.nodes) and (known is None or not view.owner_is_up(known.record))
 
 
 def dependent_group_names(view: ClusterView, instance: str) -> list[str]:
     """Return the names of the groups that depend on this clone instance and may still run on its node."""
-    name, node = view.groups[stored_id(instance)].record.name.casefold(), instance_node(instance)
+    name, node = view.groups[strip_instance_suffix(instance)].record.name.casefold(), instance_node(instance)
     found = []
     for spec in view.clone_dependents.values():
         own = instance_id(spec.id, node) if spec.is_cloned else spec.id
@@ -97,11 +97,11 @@ def dependent_group_names(view: ClusterView, instance: str) -> list[str]:
         if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_copy_of):
             continue
         status = view.group_status(known.record)
-        if wants_online(view.intent(own)) and not (status is not None and status.stopped):
+        if is_desired_online(view.intent(own)) and not (status is not None and status.stopped):
             found.append(spec.name)
     return sorted(found)
 
 
 def is_clone_instance(group_or_resource: str) -> bool:
     """Return True if this id or name belongs to a clone instance, or to one of its resources."""
-    return AT in group_or_resource
+    return INSTANCE_SEPARATOR in group_or_resource

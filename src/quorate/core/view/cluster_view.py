@@ -20,43 +20,49 @@ from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.cluster.drills import Drill
 from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.cluster.fencing import FenceDevice, FenceHistory
-from quorate.model.cluster.lapses import LapsesStatus
-from quorate.model.cluster.membership import FormingRecord, NodeFailures, WatchdogStatus
+from quorate.model.cluster.lapses import LeaseExpiryStatus
+from quorate.model.cluster.membership import ClusterFormationRecord, NodeFailureHistory, WatchdogStatus
 from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
-from quorate.model.cluster.topology import AdaptersStatus, NetworkSpec, PathsStatus
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.topology import HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.history.planned_moves import PlannedMoves
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.monitoring.incident import Incident
-from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum, QuorumSpec, QuorumStatus
-from quorate.model.quorum.store_member import MemberStatus
+from quorate.model.quorum.configuration import (
+    LIGHT_WITNESS_STORAGE_KINDS,
+    QUORUM_RESOURCE_VOTER_ID,
+    ForcedQuorum,
+    QuorumSpec,
+    QuorumStorageStatus,
+)
+from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.model.quorum.witness_host import EnrolledWitness
-from quorate.model.records import KeyValue, Position, WatchEvent
+from quorate.model.records import KeyValue, StorePosition, WatchEvent
 from quorate.model.resources.clones import (
-    AT,
-    instance_group,
+    INSTANCE_SEPARATOR,
+    can_be_cloned,
+    instance_group_spec,
     instance_id,
     instance_intent,
     instance_node,
-    instance_resource,
-    may_be_cloned,
-    stored_id,
+    instance_resource_spec,
+    strip_instance_suffix,
 )
 from quorate.model.resources.names import full_name
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.replication import ReplicaStatus, ReplicationRecord
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.model.resources.units import UnitsStatus
-from quorate.model.resources.unmanaged import ServersStatus
+from quorate.model.resources.unmanaged import UnmanagedServersStatus
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSetSpec, GroupSpec, GroupStatus, ResourceSpec
 from quorate.model.security.cluster_certificate import ClusterCertificate
-from quorate.model.security.sessions import ConsoleSession, Password, SignInLink
-from quorate.model.security.shared_keys import KeyRotation, KeyStatus
+from quorate.model.security.sessions import ConsoleSession, PasswordRecord, SignInLink
+from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress
 from quorate.model.security.users import UserCertificate
 
 T = TypeVar("T")
 V = TypeVar("V")
-F = TypeVar("F", QuorumStatus, MemberStatus)
+F = TypeVar("F", QuorumStorageStatus, EtcdMemberStatus)
 N = TypeVar("N", GroupSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)
 
 _NO_CLUSTER = ClusterSpec(name="", id="")
@@ -86,41 +92,41 @@ _NESTED: Final = frozenset({keys.SPEC, "intent/"})
 """Key prefixes below which the second path segment determines the record type."""
 _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     keys.INTENT_NODE: lambda view, name, record: record.put(view.node_intents, int(name), NodeIntent),
-    keys.SPEC_SET: lambda view, name, record: record.put(view.sets, name, GroupSetSpec),
+    keys.SPEC_GROUP_SET: lambda view, name, record: record.put(view.sets, name, GroupSetSpec),
     keys.SPEC_NETWORK: lambda view, name, record: record.put(view.networks, name, NetworkSpec),
-    keys.NODE_FAILURES: lambda view, name, record: record.put(view.node_failures, int(name), NodeFailures),
+    keys.NODE_FAILURES: lambda view, name, record: record.put(view.node_failures, int(name), NodeFailureHistory),
     keys.INCIDENT: lambda view, name, record: record.put(view.incidents, name, Incident),
     keys.PLANNED_MOVES: lambda view, name, record: record.put(view.planned_moves, int(name), PlannedMoves),
     keys.DRILL: lambda view, name, record: record.put(view.drills, name, Drill),
     keys.USER: lambda view, name, record: record.put(view.users, name, UserCertificate),
-    keys.PASSWORD: lambda view, name, record: record.put(view.passwords, name, Password),
+    keys.PASSWORD: lambda view, name, record: record.put(view.passwords, name, PasswordRecord),
     keys.SESSION: lambda view, name, record: record.put(view.sessions, name, ConsoleSession),
     keys.SIGN_IN_LINK: lambda view, name, record: record.put(view.sign_in_links, name, SignInLink),
     keys.WITNESS: lambda view, name, record: record.put(view.witnesses, name, EnrolledWitness),
-    keys.SPEC_TYPE: lambda view, name, record: record.put(view.registered_types, name, RegisteredType),
-    keys.SPEC_ALERT: lambda view, name, record: record.put(view.alert_receivers, name, AlertReceiver),
+    keys.SPEC_RESOURCE_TYPE: lambda view, name, record: record.put(view.registered_types, name, RegisteredType),
+    keys.SPEC_ALERT_RECEIVER: lambda view, name, record: record.put(view.alert_receivers, name, AlertReceiver),
     keys.ALERT: lambda view, name, record: record.put(view.alerts, name, Alert),
     keys.SPEC_CHECK: lambda view, name, record: record.put(view.checks, name, CheckSpec),
-    keys.SPEC_FENCE: lambda view, name, record: record.put(view.fence_devices, name, FenceDevice),
+    keys.SPEC_FENCE_DEVICE: lambda view, name, record: record.put(view.fence_devices, name, FenceDevice),
     keys.FENCING: lambda view, name, record: record.put(view.fence_histories, int(name), FenceHistory),
-    keys.EVICTED: lambda view, name, record: record.put(view.evicted, int(name), EvictedNode),
+    keys.EVICTED_NODE: lambda view, name, record: record.put(view.evicted, int(name), EvictedNode),
 }
 """Update functions, by key prefix, for the records from which nothing else is derived."""
 _STATUS_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
-    "quorum": lambda view, node, record: record.put(view.quorum_statuses, int(node), QuorumStatus),
-    "adapters": lambda view, node, record: record.put(view.adapters, int(node), AdaptersStatus),
-    "software": lambda view, node, record: record.put(view.software, int(node), Software),
+    "quorum": lambda view, node, record: record.put(view.quorum_statuses, int(node), QuorumStorageStatus),
+    "adapters": lambda view, node, record: record.put(view.adapters, int(node), NodeAdaptersStatus),
+    "software": lambda view, node, record: record.put(view.software, int(node), SoftwareInfo),
     "watchdog": lambda view, node, record: record.put(view.watchdogs, int(node), WatchdogStatus),
-    "lapses": lambda view, node, record: record.put(view.lapses, int(node), LapsesStatus),
+    "lapses": lambda view, node, record: record.put(view.lapses, int(node), LeaseExpiryStatus),
     "units": lambda view, node, record: record.put(view.units, int(node), UnitsStatus),
-    "servers": lambda view, node, record: record.put(view.servers, int(node), ServersStatus),
-    "types": lambda view, node, record: record.put(view.types, int(node), TypesStatus),
-    "store": lambda view, node, record: record.put(view.store_members, int(node), MemberStatus),
-    "keys": lambda view, node, record: record.put(view.key_statuses, int(node), KeyStatus),
+    "servers": lambda view, node, record: record.put(view.servers, int(node), UnmanagedServersStatus),
+    "types": lambda view, node, record: record.put(view.types, int(node), ResourceTypesStatus),
+    "store": lambda view, node, record: record.put(view.store_members, int(node), EtcdMemberStatus),
+    "keys": lambda view, node, record: record.put(view.key_statuses, int(node), KeyRotationProgress),
 }
 _TOUCH_ALL: Final = frozenset(
-    {keys.MEMBER, keys.COORDINATOR, keys.JOIN, keys.FORMED, keys.INTENT_CLUSTER, keys.INTENT_NODE}
-    | {keys.SPEC_CLUSTER, keys.SPEC_NODE, keys.SPEC_SET, keys.SPEC_TYPE, keys.SPEC_CHECK}
+    {keys.MEMBER, keys.COORDINATOR, keys.JOIN_REQUEST, keys.CLUSTER_FORMATION, keys.INTENT_CLUSTER, keys.INTENT_NODE}
+    | {keys.SPEC_CLUSTER, keys.SPEC_NODE, keys.SPEC_GROUP_SET, keys.SPEC_RESOURCE_TYPE, keys.SPEC_CHECK}
 )
 """The keys and prefixes whose records can change the decision about any group."""
 
@@ -132,17 +138,17 @@ class ClusterView:
         self.authority = AuthorityView(frozenset())
         self.cluster: Versioned[ClusterSpec] | None = None
         self.cluster_intent: Versioned[ClusterIntent] | None = None
-        self.formed: Versioned[FormingRecord] | None = None
+        self.formed: Versioned[ClusterFormationRecord] | None = None
         self.nodes: dict[int, Versioned[NodeSpec]] = {}
         self.evicted: dict[int, Versioned[EvictedNode]] = {}
-        self.software: dict[int, Versioned[Software]] = {}
-        self.node_failures: dict[int, Versioned[NodeFailures]] = {}
+        self.software: dict[int, Versioned[SoftwareInfo]] = {}
+        self.node_failures: dict[int, Versioned[NodeFailureHistory]] = {}
         self.watchdogs: dict[int, Versioned[WatchdogStatus]] = {}
-        self.lapses: dict[int, Versioned[LapsesStatus]] = {}
+        self.lapses: dict[int, Versioned[LeaseExpiryStatus]] = {}
         self.units: dict[int, Versioned[UnitsStatus]] = {}
         """What each node reports about the systemd units of resources."""
-        self.servers: dict[int, Versioned[ServersStatus]] = {}
-        self.types: dict[int, Versioned[TypesStatus]] = {}
+        self.servers: dict[int, Versioned[UnmanagedServersStatus]] = {}
+        self.types: dict[int, Versioned[ResourceTypesStatus]] = {}
         """The resource types that each node cannot use."""
         self.registered_types: dict[str, Versioned[RegisteredType]] = {}
         self.incidents: dict[str, Versioned[Incident]] = {}
@@ -151,7 +157,7 @@ class ClusterView:
         self.drills: dict[str, Versioned[Drill]] = {}
         self.users: dict[str, Versioned[UserCertificate]] = {}
         """The certificates of users, by the hash of the public key."""
-        self.passwords: dict[str, Versioned[Password]] = {}
+        self.passwords: dict[str, Versioned[PasswordRecord]] = {}
         self.sessions: dict[str, Versioned[ConsoleSession]] = {}
         self.sign_in_links: dict[str, Versioned[SignInLink]] = {}
         self.alert_receivers: dict[str, Versioned[AlertReceiver]] = {}
@@ -198,14 +204,14 @@ class ClusterView:
         """What each node reports about its replica, by resource and node."""
         self.quorum: Versioned[QuorumSpec] | None = None
         self.forced: Versioned[ForcedQuorum] | None = None
-        self.quorum_statuses: dict[int, Versioned[QuorumStatus]] = {}
+        self.quorum_statuses: dict[int, Versioned[QuorumStorageStatus]] = {}
         self.networks: dict[str, Versioned[NetworkSpec]] = {}
-        self.adapters: dict[int, Versioned[AdaptersStatus]] = {}
-        self.store_members: dict[int, Versioned[MemberStatus]] = {}
+        self.adapters: dict[int, Versioned[NodeAdaptersStatus]] = {}
+        self.store_members: dict[int, Versioned[EtcdMemberStatus]] = {}
         self.key_change: Versioned[KeyRotation] | None = None
         self.cluster_certificate: Versioned[ClusterCertificate] | None = None
-        self.key_statuses: dict[int, Versioned[KeyStatus]] = {}
-        """What each node reports about its keys, by node; `QUORUM_VOTER` stands for a witness host."""
+        self.key_statuses: dict[int, Versioned[KeyRotationProgress]] = {}
+        """What each node reports about its keys, by node; `QUORUM_RESOURCE_VOTER_ID` stands for a witness host."""
         self.witnesses: dict[str, Versioned[EnrolledWitness]] = {}
         self.unadmitted_members: frozenset[int] = frozenset()
         """Nodes that have not joined, but whose etcd members work. Set by the daemon, not read from etcd."""
@@ -233,12 +239,12 @@ class ClusterView:
         """Replaces the revisions of deleted keys: an event up to this revision is ignored as a duplicate."""
 
     @property
-    def paths(self) -> Mapping[int, Versioned[PathsStatus]]:
+    def paths(self) -> Mapping[int, Versioned[HeartbeatPathsStatus]]:
         """Each node's stored report of the peers from which it receives heartbeats, by network."""
         return self.authority.paths
 
     @property
-    def position(self) -> Position:
+    def position(self) -> StorePosition:
         """The etcd position (revision) up to which the cache is complete."""
         return self.authority.position
 
@@ -248,7 +254,7 @@ class ClusterView:
             if node in self.nodes:
                 yield node, known.record
 
-    def reset(self, position: Position, items: Iterable[KeyValue]) -> None:
+    def reset(self, position: StorePosition, items: Iterable[KeyValue]) -> None:
         """Replace the contents of this view with the result of a full read of the store."""
         kept = list(items)
         for table in vars(self).values():
@@ -263,7 +269,7 @@ class ClusterView:
         for item in kept:
             self._update_key(item.key, item.value, item.mod_revision)
 
-    def apply(self, position: Position, changes: Iterable[WatchEvent]) -> None:
+    def apply(self, position: StorePosition, changes: Iterable[WatchEvent]) -> None:
         """Apply watch events from the store."""
         kept = list(changes)
         self.authority.apply(position, kept)
@@ -299,7 +305,7 @@ class ClusterView:
             self._update_key(key, value, revision)
 
     def _update_key(self, key: str, value: bytes | None, revision: int) -> None:
-        if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.CACHED):
+        if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.CACHED_PREFIXES):
             return
         self._revisions[key] = revision
         try:
@@ -366,26 +372,26 @@ class ClusterView:
 
     def _store_singleton(self, record: _Record) -> None:
         match record.key:
-            case keys.LAST_SPECIFIED:
+            case keys.SPEC_WRITE_GUARD:
                 self.last_specified = record.raw()
-            case keys.LAST_ASSIGNED:
+            case keys.ASSIGNMENT_WRITE_GUARD:
                 self.last_assigned = record.raw()
             case keys.INTENT_CLUSTER:
                 self.cluster_intent = record.read(ClusterIntent)
-            case keys.FORMED:
-                self.formed = record.read(FormingRecord)
-            case keys.KEY_CHANGE:
+            case keys.CLUSTER_FORMATION:
+                self.formed = record.read(ClusterFormationRecord)
+            case keys.KEY_ROTATION:
                 self.key_change = record.read(KeyRotation)
             case keys.CLUSTER_CERTIFICATE:
                 self.cluster_certificate = record.read(ClusterCertificate)
-            case keys.FORCED:
+            case keys.FORCED_QUORUM:
                 self.forced = record.read(ForcedQuorum)
             case keys.SPEC_QUORUM:
                 self.quorum = record.read(QuorumSpec)
                 self._update_voters()
             case keys.SPEC_FAULT_DOMAINS:
                 self.fault_domains = record.read(FaultDomainTree)
-            case keys.BACKUP:
+            case keys.BACKUP_STATUS:
                 self.backup = record.read(BackupStatus)
             case keys.SPEC_CLUSTER:
                 self.cluster = record.read(ClusterSpec)
@@ -395,7 +401,7 @@ class ClusterView:
     def _store_assignment(self, group: str, record: _Record) -> None:
         record.put(self.assignments, group, Assignment)
         if (at := instance_node(group)) and (record.value is None or group not in self.groups):
-            _replace_entry(self.instances, stored_id(group), at, None if record.value is None else group)
+            _replace_entry(self.instances, strip_instance_suffix(group), at, None if record.value is None else group)
             self._derive_instance(group)
         self._update_occupancy(group)
         self.dirty.add(group)
@@ -438,7 +444,7 @@ class ClusterView:
 
     def _derive_instance(self, instance: str) -> None:
         """Derive a clone instance's records from its group, omitting resources that must exist only once."""
-        node, stored = instance_node(instance), self.stored_groups.get(stored_id(instance))
+        node, stored = instance_node(instance), self.stored_groups.get(strip_instance_suffix(instance))
         for resource in self.resources_of.pop(instance, {}):
             self.resources.pop(resource, None)
         self.intents.pop(instance, None)
@@ -446,13 +452,13 @@ class ClusterView:
             self.groups.pop(instance, None)
         else:
             name = self.nodes[node].record.name if node in self.nodes else str(node)
-            self.groups[instance] = Versioned(instance_group(stored.record, node, name), stored.revision)
+            self.groups[instance] = Versioned(instance_group_spec(stored.record, node, name), stored.revision)
             if (intent := self.intents.get(stored.record.id)) is not None:
                 wanted = instance_intent(intent.record, node) if stored.record.is_cloned else GroupIntent()
                 self.intents[instance] = Versioned(wanted, intent.revision)
             members = self.resources_of[instance] = {}
-            for spec in filter(may_be_cloned, self.resources_of.get(stored.record.id, {}).values()):
-                made = members[instance_id(spec.id, node)] = instance_resource(spec, node)
+            for spec in filter(can_be_cloned, self.resources_of.get(stored.record.id, {}).values()):
+                made = members[instance_id(spec.id, node)] = instance_resource_spec(spec, node)
                 self.resources[made.id] = Versioned(made, self.resources[spec.id].revision)
         self._update_occupancy(instance)
         self.dirty.add(instance)
@@ -472,10 +478,10 @@ class ClusterView:
     def _update_voters(self) -> None:
         votes = {node: (known.record.votes, known.record.vote_pending) for node, known in self.nodes.items()}
         quorum = self.quorum_spec
-        votes[QUORUM_VOTER] = (quorum.votes, quorum.vote_pending)
+        votes[QUORUM_RESOURCE_VOTER_ID] = (quorum.votes, quorum.vote_pending)
         self.authority.voters = frozenset(voter for voter, (has, _) in votes.items() if has)
         self.authority.pending_voters = frozenset(voter for voter, (_, pending) in votes.items() if pending)
-        self.authority.has_light_witness = quorum.kind in LIGHT_KINDS
+        self.authority.has_light_witness = quorum.kind in LIGHT_WITNESS_STORAGE_KINDS
 
     def _store_resource(self, resource: str, record: _Record) -> None:
         previous = self.resources.pop(resource, None)
@@ -509,11 +515,11 @@ class ClusterView:
         """The cluster's spec; the defaults before this view has read the store."""
         return self.cluster.record if self.cluster is not None else _NO_CLUSTER
 
-    def quorum_status(self, node: int) -> QuorumStatus | None:
+    def quorum_status(self, node: int) -> QuorumStorageStatus | None:
         """Return a node's quorum storage status from its current incarnation, or None."""
         return self._current_status(self.quorum_statuses, node)
 
-    def store_member_status(self, node: int) -> MemberStatus | None:
+    def store_member_status(self, node: int) -> EtcdMemberStatus | None:
         """Return the status of a node's etcd member from its current incarnation, or None."""
         return self._current_status(self.store_members, node)
 
@@ -530,7 +536,7 @@ class ClusterView:
             (node for node, group_status in statuses if group_status is not None and group_status.controls_storage), 0
         )
 
-    def quorum_member_report(self) -> QuorumStatus | None:
+    def quorum_member_report(self) -> QuorumStorageStatus | None:
         """Return the status of the quorum resource's etcd member; None if no node reports it.
 
         It comes from the node that controls the quorum storage, or from any node that reaches the witness host.
@@ -562,7 +568,7 @@ class ClusterView:
         up = (self.authority.up().keys() | self.unadmitted_members & self.authority.joins.keys()) - failing
         quorum_report = self.quorum_member_report()
         if quorum_report is not None and quorum_report.runs:
-            up.add(QUORUM_VOTER)
+            up.add(QUORUM_RESOURCE_VOTER_ID)
         return frozenset(up)
 
     def intent(self, group: str) -> GroupIntent:
@@ -598,7 +604,7 @@ class ClusterView:
 
     def groups_affected_by(self, groups: Collection[str]) -> set[str]:
         """Return the groups that may have to move, or change their instances, because one of `groups` has changed."""
-        stored = {stored_id(group) for group in groups} if self.instances or self.cloned_groups else set()
+        stored = {strip_instance_suffix(group) for group in groups} if self.instances or self.cloned_groups else set()
         names = {name for name, spec in self.cloned_groups.items() if spec.id in stored}
         stored |= {
             own for own, spec in self.clone_dependents.items() if names & {n.casefold() for n in spec.needs_copy_of}
@@ -616,8 +622,12 @@ class ClusterView:
 
     def group_name(self, group: str) -> str:
         """Return the name of a group or clone instance. The instance need not currently exist."""
-        spec, node = self.groups[stored_id(group)].record, instance_node(group)
-        return f"{spec.name}{AT}{self.nodes[node].record.name if node in self.nodes else node}" if node else spec.name
+        spec, node = self.groups[strip_instance_suffix(group)].record, instance_node(group)
+        return (
+            f"{spec.name}{INSTANCE_SEPARATOR}{self.nodes[node].record.name if node in self.nodes else node}"
+            if node
+            else spec.name
+        )
 
     def find_resource(self, group: str, name: str) -> ResourceSpec | None:
         """Return the resource with this name (case-insensitive) in the group with this id."""
@@ -633,7 +643,7 @@ class ClusterView:
         """Return a resource's display name, prefixed with its group if the name alone is ambiguous."""
         folded, known = spec.name.casefold(), self.resources.get(spec.id)
         is_counted = known is not None and known.record.name.casefold() == folded
-        is_ambiguous = self._name_counts.get(folded, 0) > is_counted or AT in spec.id
+        is_ambiguous = self._name_counts.get(folded, 0) > is_counted or INSTANCE_SEPARATOR in spec.id
         return self.full_name(spec) if is_ambiguous else spec.name
 
     def find(self, table: dict[str, Versioned[N]], name: str) -> N | None:

@@ -6,12 +6,12 @@ They are resources of the core group. One is the cluster property `address`; adm
 from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.resources.workload import CORE_ADDRESS, CORE_GROUP
+from quorate.model.resources.workload import CORE_ADDRESS_RESOURCE_ID, CORE_GROUP_ID
 
 
 def cluster_address(view: ClusterView) -> str:
     """Return the cluster's virtual IP (the cluster property `address`); an empty string if there is none."""
-    known = view.resources.get(CORE_ADDRESS)
+    known = view.resources.get(CORE_ADDRESS_RESOURCE_ID)
     return str(known.record.properties.get("address", "")) if known is not None else ""
 
 
@@ -26,6 +26,6 @@ def cluster_dns_names(view: ClusterView) -> tuple[str, ...]:
 
 
 def _values(view: ClusterView, type_name: str, property_name: str) -> tuple[str, ...]:
-    members = sorted(view.resources_of.get(CORE_GROUP, {}).values(), key=lambda spec: spec.id)
+    members = sorted(view.resources_of.get(CORE_GROUP_ID, {}).values(), key=lambda spec: spec.id)
     found = (str(spec.properties.get(property_name, "")) for spec in members if spec.type == type_name)
     return tuple(dict.fromkeys(value for value in found if value))

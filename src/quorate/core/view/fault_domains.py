@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.cluster.fault_domains import KINDS, FaultDomain, FaultDomainKind, FaultDomainTree
+from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomain, FaultDomainKind, FaultDomainTree
 from quorate.model.cluster.nodes import NodeSpec
 
 FaultDomainsByName = Mapping[str, FaultDomain]
@@ -28,7 +28,7 @@ def node_domain_names(spec: NodeSpec) -> tuple[str, ...]:
 def _places(site: str, inner: tuple[str, ...]) -> Iterator[tuple[FaultDomainKind, str]]:
     if site:
         yield "site", site
-    yield from zip(KINDS[1:], inner, strict=False)
+    yield from zip(FAULT_DOMAIN_KINDS[1:], inner, strict=False)
 
 
 def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDomain]:
@@ -44,7 +44,7 @@ def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDoma
 def domain_path(domains: FaultDomainsByName, name: str) -> tuple[FaultDomain, ...]:
     """Return the fault domain with this name and its ancestors, the outermost first."""
     found: list[FaultDomain] = []
-    while (one := domains.get(name.casefold())) is not None and len(found) < len(KINDS):
+    while (one := domains.get(name.casefold())) is not None and len(found) < len(FAULT_DOMAIN_KINDS):
         found.insert(0, one)
         name = one.parent
     return tuple(found)

@@ -20,7 +20,7 @@ from quorate.model.resources.workload import (
     GroupSpec,
     GroupStatus,
     SeparationLevel,
-    wants_online,
+    is_desired_online,
 )
 
 ANTI_AFFINITY, AFFINITY, SPREAD = "apart", "together", "spread"
@@ -170,7 +170,7 @@ def allocation_of(
     spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, status: GroupStatus | None
 ) -> Allocation | None:
     """Return the node and capacity that a group occupies; None if it should be offline or is held and stopped."""
-    if assignment is None or not wants_online(intent):
+    if assignment is None or not is_desired_online(intent):
         return None
     if assignment.phase == "hold" and status is not None and status.stopped:
         return None

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.messages.message import filled, with_kind
-from quorate.model.messages.reasons import CAUSES, PROOFS, REASONS
-from quorate.model.resources.workload import Reason, ResourceState, shown_state
-from quorate.model.text.formatting import pluralize, readable, state_phrase
+from quorate.model.messages.message import fill_template, with_node_prefix
+from quorate.model.messages.reasons import ASSIGNMENT_CAUSES, REASONS, STOP_PROOFS
+from quorate.model.resources.workload import Reason, ResourceState, display_state
+from quorate.model.text.formatting import humanize_identifier, pluralize, state_phrase
 
 NodeNameLookup = Callable[[int], str]
 """A function that returns the name of a node for its number."""
@@ -46,31 +46,31 @@ def reason_sentence(reason: Reason, name_of: NodeNameLookup, *, past: bool = Fal
         "detail": reason.detail or "no detail",
         "proof": proof_sentence(reason.detail),
         "to": f" to {name_of(reason.node)}" if reason.node else "",
-        "place": f", or its {readable(reason.detail)}," if reason.detail not in {"", "node"} else "",
+        "place": f", or its {humanize_identifier(reason.detail)}," if reason.detail not in {"", "node"} else "",
         "because": f": {reason.detail}" if reason.detail else "",
         "others": pluralize(int(reason.detail), "other group") if reason.detail.isdecimal() else "other groups",
         "best": name_of(int(reason.detail)) if reason.detail.isdecimal() else "the best node",
-        "where": f"the {readable(reason.subject)} of " if reason.subject not in {"", "node"} else "",
+        "where": f"the {humanize_identifier(reason.subject)} of " if reason.subject not in {"", "node"} else "",
     }
     text = re.sub(r"\w+", lambda word: _PAST.get(word[0], word[0]), message.text) if past else message.text
-    return filled(text, values)
+    return fill_template(text, values)
 
 
 def resource_state_text(state: ResourceState) -> str:
     """Format a resource state as a phrase that follows the resource's name, such as "is online"."""
     unable = {"cannot_here": " (it cannot run there)", "cannot_anywhere": " (it cannot run on any node)"}
-    return state_phrase(shown_state(state)) + unable.get(state, "")
+    return state_phrase(display_state(state)) + unable.get(state, "")
 
 
 def cause_sentence(cause: str) -> str:
     """Return the message for the cause code of a group's assignment, such as `node_lost`."""
-    found = CAUSES.get(cause)
+    found = ASSIGNMENT_CAUSES.get(cause)
     return found.text if found is not None else cause or "no cause is recorded"
 
 
 def proof_sentence(proof: str) -> str:
     """Return the message that says how a lost node is known to have stopped, such as by fencing."""
-    found = PROOFS.get(proof)
+    found = STOP_PROOFS.get(proof)
     return found.text if found is not None else proof
 
 
@@ -87,7 +87,7 @@ def node_name(view: ClusterView, node: int) -> str:
 
 def node_label(view: ClusterView, node: int) -> str:
     """Return the name of a node as it appears in a sentence, such as "node web1"."""
-    return with_kind(node_name(view, node))
+    return with_node_prefix(node_name(view, node))
 
 
 def format_reason(view: ClusterView, reason: Reason) -> str:

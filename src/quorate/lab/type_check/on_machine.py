@@ -17,7 +17,7 @@ from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.type_check.trial import ConformanceTestEvent, ConformanceTestRequest
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import Manifest, complete_properties
+from quorate.model.resources.resource_type import Manifest, resolve_properties
 from quorate.runtime.own_programs import python_module
 from quorate.schema.resource_types import TypeCheck
 
@@ -33,7 +33,7 @@ def check_on_machine(
     `file` contains the type, unless it is part of a package. `say` gets each rule's name before it is checked. A type
     that runs systemd units gets a machine with systemd.
     """
-    complete_properties(manifest, properties)
+    resolve_properties(manifest, properties)
     if not can_use_namespaces():
         raise LabError("check_needs_root", type=manifest.name)
     name = f"type-{secrets.token_hex(3)}"

@@ -23,7 +23,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.scenario import CLI_ARGV, Scenario, prepend_venv_to_path
 from quorate.model.base import LocalValue, decode, encode
-from quorate.model.problems import quoted
+from quorate.model.problems import quote_name
 from quorate.model.resources.resource_type import Manifest
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.schema.explanations import GroupExplanation
@@ -130,7 +130,9 @@ class WriteLoad:
             time.sleep(0.2)
         words = done.stdout.split()
         if other := next((word for word in words if not word.isdecimal()), ""):
-            raise LabError("check_client_failed", option="--read", problem=f"it prints {quoted(other)}, not a number")
+            raise LabError(
+                "check_client_failed", option="--read", problem=f"it prints {quote_name(other)}, not a number"
+            )
         return {int(word) for word in words}
 
     def can_write(self) -> bool:

@@ -27,7 +27,7 @@ from quorate.lab.type_check.trial_context import LabContext
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
-from quorate.model.resources.resource_type import KERNEL_ENFORCED_KINDS, complete_properties, secret_values
+from quorate.model.resources.resource_type import KERNEL_ENFORCED_HANDLE_KINDS, resolve_properties, secret_values
 from quorate.resource_host.facilities.address_table import RENEW_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.loading.custom_types import load_from
@@ -95,7 +95,7 @@ class ConformanceTest:
     def __init__(self, kind: type[ResourceType], properties: Mapping[str, PropertyValue], launcher: Launcher) -> None:
         self._kind = kind
         self._given = properties
-        self._properties = complete_properties(kind.manifest, properties)
+        self._properties = resolve_properties(kind.manifest, properties)
         self._secrets = secret_values(kind.manifest, properties)
         self._launcher = launcher
         self._before = take_snapshot()
@@ -211,7 +211,7 @@ class ConformanceTest:
 
     async def check_lease(self) -> None:
         """Without a lease, the resource does not start."""
-        if KERNEL_ENFORCED_KINDS.isdisjoint(self._kind.manifest.handle_kinds):
+        if KERNEL_ENFORCED_HANDLE_KINDS.isdisjoint(self._kind.manifest.handle_kinds):
             raise NotApplicable
         resource = await self._new_instance()
         assert self._context is not None
@@ -241,7 +241,7 @@ class ConformanceTest:
         ]:
             wrong = _invalid_value(definition)
             try:
-                properties = complete_properties(self._kind.manifest, {**self._given, definition.name: wrong})
+                properties = resolve_properties(self._kind.manifest, {**self._given, definition.name: wrong})
             except Refused:
                 continue
             resource = await self._new_instance(properties)

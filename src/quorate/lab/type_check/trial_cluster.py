@@ -11,7 +11,7 @@ from quorate.model.base import Value, encode
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import error
-from quorate.model.records import Position, WatchEvent
+from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.service.pacemaker_status import pacemaker_status
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
@@ -87,7 +87,7 @@ def _one_node() -> ClusterView:
     view = ClusterView()
     records: dict[str, Value] = {
         f"{keys.SPEC_NODE}1": NodeSpec(node=1, name=NODE_NAME),
-        keys.member(1): MemberRecord(node=1, state="up", incarnation="1.trial"),
+        keys.member_key(1): MemberRecord(node=1, state="up", incarnation="1.trial"),
     }
-    view.apply(Position(1, 1), [WatchEvent(key, encode(value), 1) for key, value in records.items()])
+    view.apply(StorePosition(1, 1), [WatchEvent(key, encode(value), 1) for key, value in records.items()])
     return view

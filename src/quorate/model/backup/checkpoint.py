@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-CHUNK_BYTES: Final = 1 << 20
+CHECKPOINT_CHUNK_BYTES: Final = 1 << 20
 """The maximum size of one checkpoint chunk in the store. It is below the size limit of a transaction."""
 MAX_CHECKPOINT_KIB: Final = 16 << 10
 

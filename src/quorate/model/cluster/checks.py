@@ -14,7 +14,7 @@ from quorate.model.base import LocalValue, Value
 from quorate.model.resources.health_check import HealthCheck, parse_health_check
 from quorate.model.text.amounts import parse_amount
 
-RANGES: Final = {
+CHECK_SETTING_RANGES: Final = {
     "interval_ms": (100, 3_600_000),
     "timeout_ms": (100, 600_000),
     "failures": (1, 100),
@@ -80,10 +80,10 @@ class FreeSpaceCheck(LocalValue):
     size_bytes: float = 0
 
 
-Target = HealthCheck | PingCheck | LinkCheck | FreeSpaceCheck
+CheckTarget = HealthCheck | PingCheck | LinkCheck | FreeSpaceCheck
 
 
-def parse_target(text: str) -> Target | None:
+def parse_target(text: str) -> CheckTarget | None:
     """Parse a check target. Return None if it is invalid.
 
     Valid forms are those of a health check, `ping://ADDRESS`, `link:INTERFACE`, `free:/PATH:10%` and `free:/PATH:5GiB`.

@@ -17,16 +17,16 @@ DrillKind = Literal["drain", "crash", "kill", "isolate"]
 - *kill*: all processes of a node are killed, and the node starts again.
 - *isolate*: a node does not reach the other nodes for some seconds.
 """
-ScheduledDrill = Literal["drain", "kill", "isolate"]
+ScheduledDrillKind = Literal["drain", "kill", "isolate"]
 DrillState = Literal["starting", "running", "succeeded", "failed", "interrupted", "refused"]
-ACTIVE: Final[frozenset[DrillState]] = frozenset({"starting", "running"})
+ACTIVE_DRILL_STATES: Final[frozenset[DrillState]] = frozenset({"starting", "running"})
 
 
-class DrilledGroup(Value, frozen=True, kw_only=True):
+class DrillDowntime(Value, frozen=True, kw_only=True):
     """A group's downtime during a drill."""
 
     name: str
-    away_ms: int
+    downtime_ms: int
 
 
 class Drill(Value, frozen=True, kw_only=True):
@@ -51,5 +51,5 @@ class Drill(Value, frozen=True, kw_only=True):
     ended_s: float = 0.0
     why: str = ""
     """Why the drill was refused, stopped or has failed."""
-    groups: tuple[DrilledGroup, ...] = ()
+    groups: tuple[DrillDowntime, ...] = ()
     """The groups that had downtime, the longest first."""

@@ -12,7 +12,7 @@ from quorate.model.base import Value
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.security.shared_keys import NodeKeys
 
-ADD_EVICT_DELAY: Final = "add_evict_delay"
+JOIN_AFTER_EVICTION_CODE: Final = "add_evict_delay"
 """Error code for a join soon after an eviction. It is temporary, so the joining machine waits and retries."""
 
 
@@ -41,7 +41,7 @@ class EnrolmentRequest(Value, frozen=True, kw_only=True):
     """The wall time of the machine, in seconds since 1970. 0.0 means that its clock is not checked."""
 
 
-class Credentials(Value, frozen=True, kw_only=True):
+class NodeCredentials(Value, frozen=True, kw_only=True):
     """The certificate that identifies a node, and the keys that all nodes share (design §8)."""
 
     certificate: str
@@ -55,7 +55,7 @@ class EnrolmentResponse(Value, frozen=True, kw_only=True):
     node: int
     cluster: ClusterSpec
     nodes: tuple[NodeSpec, ...]
-    credentials: Credentials
+    credentials: NodeCredentials
 
 
 class TokenRecord(Value, frozen=True, kw_only=True):

@@ -11,7 +11,7 @@ from typing import Final, Literal
 from quorate.model.base import Value
 
 FaultDomainKind = Literal["site", "rack", "chassis"]
-KINDS: Final[tuple[FaultDomainKind, ...]] = ("site", "rack", "chassis")
+FAULT_DOMAIN_KINDS: Final[tuple[FaultDomainKind, ...]] = ("site", "rack", "chassis")
 """The kinds of fault domains, the largest first. Each one can contain the next one."""
 
 

@@ -12,15 +12,22 @@ from quorate.model.base import Value
 from quorate.model.security.secret import Secret
 
 FenceAction = Literal["off", "reboot"]
-RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "timeout_s": (1, 600)}
+FENCE_SETTING_RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "timeout_s": (1, 600)}
 """Minimum and maximum of each numeric setting of a fence device."""
 
-RESERVED: Final = {"action", "option", "plug", "port", "nodename"}
+RESERVED_AGENT_PARAMETERS: Final = {"action", "option", "plug", "port", "nodename"}
 """Parameters that the cluster itself passes to a fence agent, and that users therefore cannot set."""
 
-NEED_PACEMAKER: Final = {"fence_scsi", "fence_mpath", "fence_sbd", "fence_watchdog", "fence_compute", "fence_evacuate"}
+PACEMAKER_ONLY_AGENTS: Final = {
+    "fence_scsi",
+    "fence_mpath",
+    "fence_sbd",
+    "fence_watchdog",
+    "fence_compute",
+    "fence_evacuate",
+}
 """Agents that rely on Pacemaker for unfencing, or for running other services."""
-LEAVE_POWER_ON: Final = {
+NON_POWER_AGENTS: Final = {
     *("fence_kdump", "fence_heuristics_ping", "fence_ack_manual"),
     *("fence_brocade", "fence_cisco_mds", "fence_sanbox2", "fence_ifmib"),
 }
@@ -29,12 +36,12 @@ LEAVE_POWER_ON: Final = {
 _AGENT: Final = re.compile(r"fence_[a-z0-9_]{1,60}")
 
 
-def is_agent(name: str) -> bool:
+def is_fence_agent_name(name: str) -> bool:
     """Return True if this is a valid fence agent name. Paths are not, because all agents are in one directory."""
     return _AGENT.fullmatch(name) is not None
 
 
-def confirms_too_early(name: str, value: str) -> bool:
+def is_unsafe_cycle_method(name: str, value: str) -> bool:
     """Return True for the fence agent parameter `method=cycle`, which can report success while the node still runs.
 
     With it, an agent only sends the reboot command. Otherwise it waits until the device reports that the power is off.

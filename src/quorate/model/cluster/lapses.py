@@ -10,11 +10,11 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-PAUSES_KEPT: Final = 20
-PAUSES_KEPT_S: Final = 30 * 86_400.0
+MAX_RECORDED_PAUSES: Final = 20
+PAUSE_RETENTION_S: Final = 30 * 86_400.0
 
 
-class Resumption(Value, frozen=True, kw_only=True):
+class SuspensionReport(Value, frozen=True, kw_only=True):
     """A node's report of a period without a lease, written after it has regained one."""
 
     at_s: float
@@ -35,7 +35,7 @@ class Resumption(Value, frozen=True, kw_only=True):
     """True if the node has killed all its groups. Its member record shows that, but not that it was isolated."""
 
 
-class Pause(Value, frozen=True, kw_only=True):
+class NodePause(Value, frozen=True, kw_only=True):
     """A period in which a node stalled, or received no heartbeats from any other node."""
 
     kind: Literal["stall", "silence"]
@@ -44,8 +44,8 @@ class Pause(Value, frozen=True, kw_only=True):
     length_ms: int
 
 
-class LapsesStatus(Value, frozen=True, kw_only=True):
+class LeaseExpiryStatus(Value, frozen=True, kw_only=True):
     """A node's status record of its last lease expiry, and of its longest recent stalls and network outages."""
 
-    resumption: Resumption | None = None
-    pauses: tuple[Pause, ...] = ()
+    resumption: SuspensionReport | None = None
+    pauses: tuple[NodePause, ...] = ()

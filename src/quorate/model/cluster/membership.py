@@ -8,11 +8,11 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 
 MemberState = Literal["up", "down"]
 AttestationKind = Literal["fenced", "confirmed"]
-Proof = Literal["lease_over", "watchdog", "released", "ended", "fenced", "confirmed", ""]
+StopProof = Literal["lease_over", "watchdog", "released", "ended", "fenced", "confirmed", ""]
 
 
 class CoordinatorRecord(Value, frozen=True, kw_only=True):
@@ -25,7 +25,7 @@ class CoordinatorRecord(Value, frozen=True, kw_only=True):
     start of the cluster is not a cold start."""
 
 
-class FormingRecord(Value, frozen=True, kw_only=True):
+class ClusterFormationRecord(Value, frozen=True, kw_only=True):
     """When the cluster was last formed, and which nodes were expected then.
 
     After a cold start, this only affects the start order of groups (behaviours 03 §12).
@@ -40,7 +40,7 @@ class FormingRecord(Value, frozen=True, kw_only=True):
     """True if the forming node's machine had not rebooted since the node was last up, so it had only lost its lease."""
 
 
-class Attestation(Value, frozen=True, kw_only=True):
+class PowerOffAttestation(Value, frozen=True, kw_only=True):
     """An operator's or fence device's confirmation that a node suspected of failure is powered off (rule 10).
 
     It is stored inside the suspicion record, so a live node that clears the suspicion also clears this.
@@ -63,7 +63,7 @@ class SuspicionRecord(Value, frozen=True, kw_only=True):
     epoch: int
     must_leave: bool = False
     """True if the node must leave the cluster even if it is alive. Then the node does not clear the suspicion."""
-    attestation: Attestation | None = None
+    attestation: PowerOffAttestation | None = None
     silent_ms: int = 0
     """How long the node had been unreachable when it was suspected. Informational only (`core.incidents`)."""
 
@@ -75,8 +75,8 @@ class MemberRecord(Value, frozen=True, kw_only=True):
     state: MemberState
     incarnation: str
     suspicion: SuspicionRecord | None = None
-    proof: Proof = ""
-    attestation: Attestation | None = None
+    proof: StopProof = ""
+    attestation: PowerOffAttestation | None = None
     """The statement that the node is off, if the proof is *fenced* or *confirmed*."""
     boot_id: str = ""
     at_s: float = 0.0
@@ -91,7 +91,7 @@ class MemberRecord(Value, frozen=True, kw_only=True):
     """Maximum time that this incarnation may take to stop its resources after its lease expires."""
 
 
-class NodeFailures(Value, frozen=True, kw_only=True):
+class NodeFailureHistory(Value, frozen=True, kw_only=True):
     """The recent failures of a node, counted for its quarantine and the expulsion limit (behaviours 02 §6)."""
 
     last_counted: str = ""
@@ -123,6 +123,6 @@ class JoinRequest(Value, frozen=True, kw_only=True):
     lease_ms: int = 0
     ending_ms: int = 0
     """With `lease_ms`, the incarnation's initial timings. The coordinator copies them into the member record."""
-    software: Software = Software()
+    software: SoftwareInfo = SoftwareInfo()
     """The software that the node runs now. The coordinator admits only nodes with compatible software (behaviours 02
     §2.1)."""

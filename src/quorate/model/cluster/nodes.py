@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.cluster.drills import ScheduledDrill
+from quorate.model.cluster.drills import ScheduledDrillKind
 from quorate.model.cluster.topology import NetworkRole
 from quorate.model.resources.maintenance import Maintenance
 
@@ -61,7 +61,7 @@ class NodeSpec(Value, frozen=True, kw_only=True):
         return self.peer_port + 10
 
 
-class Eviction(Value, frozen=True, kw_only=True):
+class EvictionRequest(Value, frozen=True, kw_only=True):
     """A request to remove a node from the cluster permanently."""
 
     id: str
@@ -115,7 +115,7 @@ class NodeIntent(Value, frozen=True, kw_only=True):
     directory."""
     upgrade: UpgradeRequest | None = None
     """The latest request to upgrade to the installed version."""
-    eviction: Eviction | None = None
+    eviction: EvictionRequest | None = None
     """The request to remove the node permanently, after its groups have moved away."""
     requested_at_s: float = 0.0
     """The wall time of the latest request to pause, drain, stop or evict the node, in seconds. Informational only."""
@@ -130,7 +130,7 @@ class ClusterIntent(Value, frozen=True, kw_only=True):
     maintenance: Maintenance | None = None
 
 
-class Destruction(Value, frozen=True, kw_only=True):
+class DestroyClusterRequest(Value, frozen=True, kw_only=True):
     """A request to destroy the cluster permanently."""
 
     id: str
@@ -172,7 +172,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     functional_level: int = 2
     """The newest release whose records may be written to the store. It can be raised, but never lowered (behaviours
     02 §2.1)."""
-    destroyed: Destruction | None = None
+    destroyed: DestroyClusterRequest | None = None
     """The request to destroy the cluster. After this request, every node stops and archives its data."""
     add_evict_delay_s: int = 60
     quarantine_threshold: int = 3
@@ -199,7 +199,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     token_keep_number: int = 100
     drill_interval_days: int = 0
     drill_hour: int = 3
-    drill_kind: ScheduledDrill = "drain"
+    drill_kind: ScheduledDrillKind = "drain"
     backup_interval_min: int = 0
     backup_folder: str = ""
     backup_keep: int = 14

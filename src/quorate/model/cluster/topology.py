@@ -15,7 +15,7 @@ NetworkRole = Literal["none", "cluster", "client", "both"]
 NetworkState = Literal["unknown", "unavailable", "down", "partitioned", "up"]
 InterfaceState = Literal["unknown", "unavailable", "failed", "unreachable", "up"]
 
-ROLES: Final[tuple[NetworkRole, ...]] = ("none", "cluster", "client", "both")
+NETWORK_ROLES: Final[tuple[NetworkRole, ...]] = ("none", "cluster", "client", "both")
 """Network roles, indexed by their numeric values in Windows Server Failover Clustering (behaviours 01 §5.1)."""
 
 NETWORK_STATES: Final[tuple[NetworkState, ...]] = ("unavailable", "down", "partitioned", "up")
@@ -24,8 +24,8 @@ NETWORK_STATES: Final[tuple[NetworkState, ...]] = ("unavailable", "down", "parti
 INTERFACE_STATES: Final[tuple[InterfaceState, ...]] = ("unavailable", "failed", "unreachable", "up")
 """Interface states, indexed by their numbers in Windows failover clusters; unknown is -1 (behaviours 01 §5.4)."""
 
-DEFAULT_METRIC: Final = 100
-MAX_METRIC: Final = 0x0FFFFFFF
+DEFAULT_NETWORK_METRIC: Final = 100
+MAX_NETWORK_METRIC: Final = 0x0FFFFFFF
 
 
 class NetworkSpec(Value, frozen=True, kw_only=True):
@@ -35,7 +35,7 @@ class NetworkSpec(Value, frozen=True, kw_only=True):
     name: str
     prefixes: tuple[str, ...]
     role: NetworkRole = "both"
-    metric: int = DEFAULT_METRIC
+    metric: int = DEFAULT_NETWORK_METRIC
     auto_metric: bool = True
     description: str = ""
     interface_descriptions: dict[int, str] = {}
@@ -51,7 +51,7 @@ class NetworkSpec(Value, frozen=True, kw_only=True):
         """The network's routing metric (lower is preferred). An automatic metric prefers cluster-only networks."""
         if not self.auto_metric:
             return self.metric
-        return DEFAULT_METRIC - 10 if self.role == "cluster" else DEFAULT_METRIC
+        return DEFAULT_NETWORK_METRIC - 10 if self.role == "cluster" else DEFAULT_NETWORK_METRIC
 
 
 class AdapterStatus(Value, frozen=True, kw_only=True):
@@ -66,7 +66,7 @@ class AdapterStatus(Value, frozen=True, kw_only=True):
     """True if the card has a strict reverse path filter (rp_filter = 1)."""
 
 
-class AdaptersStatus(Value, frozen=True, kw_only=True):
+class NodeAdaptersStatus(Value, frozen=True, kw_only=True):
     """A node's report about all its network cards that have addresses."""
 
     node: int
@@ -77,7 +77,7 @@ class AdaptersStatus(Value, frozen=True, kw_only=True):
     never."""
 
 
-class PathsStatus(Value, frozen=True, kw_only=True):
+class HeartbeatPathsStatus(Value, frozen=True, kw_only=True):
     """A node's connectivity report: the nodes whose heartbeats it receives, by network id."""
 
     node: int

@@ -13,11 +13,11 @@ from quorate.model.base import Value
 from quorate.model.quorum.etcd_versions import EtcdReport
 
 VERSION: Final = "1.1.0"
-RELEASE: Final = 4
-LOWEST_RELEASE: Final = 3
+PROTOCOL_RELEASE: Final = 4
+MIN_COMPATIBLE_RELEASE: Final = 3
 
 
-class Software(Value, frozen=True, kw_only=True):
+class SoftwareInfo(Value, frozen=True, kw_only=True):
     """The software versions that a node reports. It is compatible with releases `lowest_release` to `release`.
 
     The defaults describe version 1.0.0, and apply to a node that has not reported.
@@ -39,4 +39,6 @@ class Software(Value, frozen=True, kw_only=True):
     etcd: EtcdReport = EtcdReport()
 
 
-OWN_SOFTWARE: Final = Software(version=VERSION, release=RELEASE, lowest_release=LOWEST_RELEASE)
+LOCAL_SOFTWARE_INFO: Final = SoftwareInfo(
+    version=VERSION, release=PROTOCOL_RELEASE, lowest_release=MIN_COMPATIBLE_RELEASE
+)

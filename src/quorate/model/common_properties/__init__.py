@@ -4,21 +4,60 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.common_properties.builders import PropertyClass
-from quorate.model.common_properties.cluster import CLUSTER, CLUSTER_PROPERTIES
-from quorate.model.common_properties.groups import GROUP, GROUP_PROPERTIES, SET
-from quorate.model.common_properties.networks import INTERFACE, INTERFACE_PROPERTIES, NETWORK, NETWORK_PROPERTIES
-from quorate.model.common_properties.nodes import NODE, NODE_PROPERTIES
-from quorate.model.common_properties.parsing import fields_of, find_common, parse_common, record_problems, values_of
-from quorate.model.common_properties.resources import RESOURCE, RESOURCE_PROPERTIES, RESOURCE_TYPE
+from quorate.model.common_properties.builders import PropertySchema
+from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES, CLUSTER_SCHEMA
+from quorate.model.common_properties.groups import GROUP_PROPERTIES, GROUP_SCHEMA, GROUP_SET_SCHEMA
+from quorate.model.common_properties.networks import (
+    INTERFACE_PROPERTIES,
+    INTERFACE_SCHEMA,
+    NETWORK_PROPERTIES,
+    NETWORK_SCHEMA,
+)
+from quorate.model.common_properties.nodes import NODE_PROPERTIES, NODE_SCHEMA
+from quorate.model.common_properties.parsing import (
+    find_common_property,
+    parse_common_properties,
+    to_property_values,
+    to_record_fields,
+    validate_record_properties,
+)
+from quorate.model.common_properties.resources import RESOURCE_PROPERTIES, RESOURCE_SCHEMA, RESOURCE_TYPE_SCHEMA
 
 __all__ = [
-    "CLASSES", "CLUSTER", "CLUSTER_PROPERTIES", "GROUP", "GROUP_PROPERTIES", "INTERFACE", "INTERFACE_PROPERTIES",
-    "NETWORK", "NETWORK_PROPERTIES", "NODE", "NODE_PROPERTIES", "RESOURCE", "RESOURCE_PROPERTIES", "RESOURCE_TYPE",
-    "SET", "PropertyClass", "fields_of", "find_common", "parse_common", "record_problems", "values_of",
+    "CLUSTER_PROPERTIES",
+    "CLUSTER_SCHEMA",
+    "GROUP_PROPERTIES",
+    "GROUP_SCHEMA",
+    "GROUP_SET_SCHEMA",
+    "INTERFACE_PROPERTIES",
+    "INTERFACE_SCHEMA",
+    "NETWORK_PROPERTIES",
+    "NETWORK_SCHEMA",
+    "NODE_PROPERTIES",
+    "NODE_SCHEMA",
+    "PROPERTY_SCHEMAS",
+    "RESOURCE_PROPERTIES",
+    "RESOURCE_SCHEMA",
+    "RESOURCE_TYPE_SCHEMA",
+    "PropertySchema",
+    "find_common_property",
+    "parse_common_properties",
+    "to_property_values",
+    "to_record_fields",
+    "validate_record_properties",
 ]  # fmt: skip
 
-CLASSES: Final[dict[str, PropertyClass]] = {
-    kind.name: kind for kind in (CLUSTER, NODE, GROUP, SET, RESOURCE, RESOURCE_TYPE, NETWORK, INTERFACE)
+PROPERTY_SCHEMAS: Final[dict[str, PropertySchema]] = {
+    kind.name: kind
+    for kind in (
+        CLUSTER_SCHEMA,
+        NODE_SCHEMA,
+        GROUP_SCHEMA,
+        GROUP_SET_SCHEMA,
+        RESOURCE_SCHEMA,
+        RESOURCE_TYPE_SCHEMA,
+        NETWORK_SCHEMA,
+        INTERFACE_SCHEMA,
+    )
 }
 """The built-in properties of each kind of cluster object, by the name of the kind."""

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, Literal, get_args, get_origin
 
-from quorate.model.base import LocalValue, Value, types_and_defaults
+from quorate.model.base import LocalValue, Value, field_types_and_defaults
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import (
+    ApplyTime,
     PropertyDefinition,
     PropertyForm,
     PropertyKind,
     PropertyValue,
-    TakesEffect,
 )
 from quorate.model.resources.resource_type import NEVER_MS
 
 
-class PropertyClass(LocalValue):
+class PropertySchema(LocalValue):
     """The settable and read-only properties of one kind of cluster object, such as a node or a group.
 
     The names in `settable` are field names of the object's record. `read_only` values are derived from other records.
@@ -47,7 +47,7 @@ def settable_property(
     With `set_by_type`, the default comes from the resource type instead. `alias` is the property's name in Windows
     Server Failover Clustering (WSFC).
     """
-    annotation, field = types_and_defaults(record)[name]
+    annotation, field = field_types_and_defaults(record)[name]
     kind, default = _kind_and_default(field)
     return PropertyDefinition(
         name=name,
@@ -89,13 +89,13 @@ def read_only_property(name: str, alias: str, description: str) -> PropertyDefin
         kind=PropertyKind.STRING,
         words=description,
         read_only=True,
-        takes_effect=TakesEffect.AT_ONCE,
+        takes_effect=ApplyTime.AT_ONCE,
     )
 
 
-DESCRIPTION: Final = PropertyDefinition(
+DESCRIPTION_PROPERTY: Final = PropertyDefinition(
     name="description", reference_alias="Description", kind=PropertyKind.STRING, words="a comment", default=""
 )
-ID: Final = read_only_property("id", "Id", "identifier that never changes")
-NAME: Final = read_only_property("name", "Name", "to change it, use the command rename")
-STATE: Final = read_only_property("state", "State", "current state")
+ID_PROPERTY: Final = read_only_property("id", "Id", "identifier that never changes")
+NAME_PROPERTY: Final = read_only_property("name", "Name", "to change it, use the command rename")
+STATE_PROPERTY: Final = read_only_property("state", "State", "current state")

@@ -5,38 +5,38 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from quorate.model.cluster.topology import MAX_METRIC, NetworkSpec
+from quorate.model.cluster.topology import MAX_NETWORK_METRIC, NetworkSpec
 from quorate.model.common_properties.builders import (
-    DESCRIPTION,
-    ID,
-    NAME,
-    STATE,
-    PropertyClass,
+    DESCRIPTION_PROPERTY,
+    ID_PROPERTY,
+    NAME_PROPERTY,
+    STATE_PROPERTY,
+    PropertySchema,
     read_only_property,
     settable_property,
 )
 
-settable: Final = partial(settable_property, NetworkSpec)
+network_property: Final = partial(settable_property, NetworkSpec)
 
 # fmt: off
 NETWORK_PROPERTIES: Final = (
-    DESCRIPTION,
-    settable("role", "Role", "who may use it: none (0), cluster (1), client (2), both (3)"),
-    settable("metric", "Metric",
-        "networks with a lower metric are used first; a value turns auto_metric off", 1, MAX_METRIC),
-    settable("auto_metric", "AutoMetric", "the cluster chooses the metric"),
+    DESCRIPTION_PROPERTY,
+    network_property("role", "Role", "who may use it: none (0), cluster (1), client (2), both (3)"),
+    network_property("metric", "Metric",
+        "networks with a lower metric are used first; a value turns auto_metric off", 1, MAX_NETWORK_METRIC),
+    network_property("auto_metric", "AutoMetric", "the cluster chooses the metric"),
 )
 # fmt: on
 
-INTERFACE_PROPERTIES: Final = (DESCRIPTION,)
+INTERFACE_PROPERTIES: Final = (DESCRIPTION_PROPERTY,)
 
-NETWORK: Final = PropertyClass(
+NETWORK_SCHEMA: Final = PropertySchema(
     "network",
     NETWORK_PROPERTIES,
     (
-        ID,
-        NAME,
-        STATE,
+        ID_PROPERTY,
+        NAME_PROPERTY,
+        STATE_PROPERTY,
         read_only_property("address", "Address", "first subnet"),
         read_only_property("address_mask", "AddressMask", "subnet mask of the first subnet"),
         read_only_property("prefixes", "", "all subnets"),
@@ -49,13 +49,13 @@ NETWORK: Final = PropertyClass(
     ),
 )
 
-INTERFACE: Final = PropertyClass(
+INTERFACE_SCHEMA: Final = PropertySchema(
     "interface",
     INTERFACE_PROPERTIES,
     (
-        ID,
+        ID_PROPERTY,
         read_only_property("name", "Name", "derived from the names of the node and the network card"),
-        STATE,
+        STATE_PROPERTY,
         read_only_property("node", "Node", "node of the interface"),
         read_only_property("network", "Network", "network of the interface"),
         read_only_property("adapter", "Adapter", "network card"),

@@ -7,35 +7,35 @@ from typing import Final
 
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.common_properties.builders import (
-    DESCRIPTION,
-    STATE,
-    PropertyClass,
+    DESCRIPTION_PROPERTY,
+    STATE_PROPERTY,
+    PropertySchema,
     read_only_property,
     settable_property,
 )
 from quorate.model.resources.properties import PropertyForm
 
-settable: Final = partial(settable_property, NodeSpec)
+node_property: Final = partial(settable_property, NodeSpec)
 
 # fmt: off
 NODE_PROPERTIES: Final = (
-    DESCRIPTION,
-    settable("weight", "NodeWeight", "1: the node may vote; 0: it never does", 0, 1),
-    settable("site", "Site", "site of the node; all nodes without a site count as one site"),
-    settable("fault_domain", "",
+    DESCRIPTION_PROPERTY,
+    node_property("weight", "NodeWeight", "1: the node may vote; 0: it never does", 0, 1),
+    node_property("site", "Site", "site of the node; all nodes without a site count as one site"),
+    node_property("fault_domain", "",
         "rack of the node, and its chassis if it is in one; the site follows from the rack", form=PropertyForm.WORD),
-    settable("labels", "", "words that describe the node, for needs_labels of groups", form=PropertyForm.WORD),
-    settable("capacity", "", "capacity that the node offers to groups, as NAME=NUMBER"),
+    node_property("labels", "", "words that describe the node, for needs_labels of groups", form=PropertyForm.WORD),
+    node_property("capacity", "", "capacity that the node offers to groups, as NAME=NUMBER"),
 )
 # fmt: on
 
-NODE: Final = PropertyClass(
+NODE_SCHEMA: Final = PropertySchema(
     "node",
     NODE_PROPERTIES,
     (
         read_only_property("id", "NodeId", "number of the node, which is never used again"),
         read_only_property("name", "NodeName", "to change it, use the command rename"),
-        STATE,
+        STATE_PROPERTY,
         read_only_property("node_instance_id", "NodeInstanceID", "current incarnation of the node"),
         read_only_property("dynamic_weight", "DynamicWeight", "current votes of the node"),
         read_only_property(

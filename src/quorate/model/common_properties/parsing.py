@@ -10,87 +10,89 @@ from collections.abc import Mapping
 from typing import Any
 
 from quorate.model.base import Value
-from quorate.model.common_properties.builders import PropertyClass
+from quorate.model.common_properties.builders import PropertySchema
 from quorate.model.common_properties.unsupported import unsupported_reason
-from quorate.model.problems import Problem, error, quoted, similar_name
+from quorate.model.problems import Problem, error, quote_name, suggest_name
 from quorate.model.resources.properties import (
     PropertyDefinition,
     PropertyForm,
     PropertyValue,
-    check_value,
-    parse_value,
-    too_many_given,
+    check_property_count,
+    check_property_value,
+    parse_property_value,
 )
 from quorate.model.resources.resource_type import NEVER_MS
 
 _WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
 
 
-def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> PropertyDefinition | None:
+def find_common_property(definitions: tuple[PropertyDefinition, ...], name: str) -> PropertyDefinition | None:
     """Find a property by its name or its Windows failover cluster alias, ignoring case and treating `-` as `_`."""
     folded = name.casefold().replace("-", "_")
     return next((d for d in definitions if folded in (d.name, d.reference_alias.casefold()) and folded), None)
 
 
-def parse_common(
-    kind: PropertyClass, given: Mapping[str, PropertyValue], where: str
+def parse_common_properties(
+    kind: PropertySchema, given: Mapping[str, PropertyValue], where: str
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
     """Validate user-supplied property values. Return them under their canonical names, with all problems.
 
     None selects the default. A choice may also be given by its numeric value in Windows failover clusters.
     """
-    if too_many := too_many_given(given, len(kind.settable), kind.name, where):
+    if too_many := check_property_count(given, len(kind.settable), kind.name, where):
         return {}, [too_many]
     values: dict[str, PropertyValue] = {}
     problems: list[Problem] = []
     for name, value in given.items():
-        definition = find_common(kind.settable, name)
+        definition = find_common_property(kind.settable, name)
         if definition is None:
             problems.append(_not_settable(kind, name, f"{where}.{name}"))
         elif definition.name in values:
             problems.append(error("property_given_twice", where=f"{where}.{name}", property=definition.name))
         else:
-            values[definition.name] = definition.default if value is None else _by_name(definition, value)
+            values[definition.name] = definition.default if value is None else _normalize_value(definition, value)
             if value is not None:
-                problems += check_value(definition, values[definition.name], f"{where}.{name}")
+                problems += check_property_value(definition, values[definition.name], f"{where}.{name}")
     return values, problems
 
 
-def _by_name(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
+def _normalize_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
     """Resolve a choice that is given by its WSFC number, or parse an amount such as `5s`."""
     numbers = {str(number): choice for number, choice in enumerate(definition.choices) if definition.reference_alias}
-    return numbers.get(str(value), parse_value(definition, value))
+    return numbers.get(str(value), parse_property_value(definition, value))
 
 
-def _not_settable(kind: PropertyClass, name: str, where: str) -> Problem:
-    shown = find_common(kind.read_only, name)
+def _not_settable(kind: PropertySchema, name: str, where: str) -> Problem:
+    shown = find_common_property(kind.read_only, name)
     if shown is not None:
         return error("property_read_only", where=where, property=shown.name, words=shown.words)
     reason = unsupported_reason(kind.name, name)
     if reason:
         return error("property_not_offered", where=where, property=name, reason=reason)
-    similar = similar_name(name, [d.name for d in kind.settable])
+    similar = suggest_name(name, [d.name for d in kind.settable])
     if name.casefold().replace("-", "_") in {"maintenance", "maintenance_mode"} and kind.name in _WITH_MAINTENANCE:
         similar = f"the command quorate {kind.name} maintenance"
-    return error("property_unknown", where=where, similar=similar, property=quoted(name), kind=kind.name)
+    return error("property_unknown", where=where, similar=similar, property=quote_name(name), kind=kind.name)
 
 
-def fields_of(kind: PropertyClass, values: Mapping[str, PropertyValue]) -> dict[str, Any]:
+def to_record_fields(kind: PropertySchema, values: Mapping[str, PropertyValue]) -> dict[str, Any]:
     """Convert validated values, keyed by their canonical names, to record fields."""
     definitions = {d.name: d for d in kind.settable}
     return {name: _as_field(definitions[name], value) for name, value in values.items()}
 
 
-def values_of(record: Value, definitions: tuple[PropertyDefinition, ...]) -> dict[str, PropertyValue]:
+def to_property_values(record: Value, definitions: tuple[PropertyDefinition, ...]) -> dict[str, PropertyValue]:
     """Return a record's property values in user-facing form."""
     return {d.name: _as_value(d, getattr(record, d.name)) for d in definitions}
 
 
-def record_problems(kind: PropertyClass, record: Value, definitions: tuple[PropertyDefinition, ...]) -> list[Problem]:
+def validate_record_properties(
+    kind: PropertySchema, record: Value, definitions: tuple[PropertyDefinition, ...]
+) -> list[Problem]:
     """Validate the given properties of an existing record as if a user had entered them. Defaults are skipped."""
-    given = values_of(record, definitions)
+    given = to_property_values(record, definitions)
     changed = {d.name: given[d.name] for d in definitions if given[d.name] != d.default}
-    return parse_common(kind, changed, "properties")[1]
+    return parse_common_properties(kind, changed, "properties")[1]
 
 
 def _as_field(definition: PropertyDefinition, value: PropertyValue) -> object:

@@ -10,11 +10,11 @@ from functools import partial
 from typing import Final
 
 from quorate.model.common_properties.builders import (
-    DESCRIPTION,
-    ID,
-    NAME,
-    STATE,
-    PropertyClass,
+    DESCRIPTION_PROPERTY,
+    ID_PROPERTY,
+    NAME_PROPERTY,
+    STATE_PROPERTY,
+    PropertySchema,
     read_only_property,
     settable_property,
 )
@@ -23,77 +23,77 @@ from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import MAX_STANDBYS, ResourceSpec
 
-settable: Final = partial(settable_property, ResourceSpec)
+resource_property: Final = partial(settable_property, ResourceSpec)
 
 # fmt: off
 RESOURCE_PROPERTIES: Final = (
-    DESCRIPTION,
-    settable("managed_by", "", "mark of the configuration file that has the resource; empty: no file",
+    DESCRIPTION_PROPERTY,
+    resource_property("managed_by", "", "mark of the configuration file that has the resource; empty: no file",
         form=PropertyForm.WORD),
-    settable("restart_action", "RestartAction",
+    resource_property("restart_action", "RestartAction",
         "what the cluster does after a failure", 0, 2,
         named={0: "nothing", 1: "restart", 2: "restart, then fail over"}),
-    settable("restart_threshold", "RestartThreshold",
+    resource_property("restart_threshold", "RestartThreshold",
         "restarts allowed on one node within restart_period_ms", 0, NEVER_MS, named={NEVER_MS: "unlimited"}),
-    settable("restart_period_ms", "RestartPeriod", "period in which restarts are counted", 0, NEVER_MS, "ms"),
-    settable("restart_delay_ms", "RestartDelay",
+    resource_property("restart_period_ms", "RestartPeriod", "period in which restarts are counted", 0, NEVER_MS, "ms"),
+    resource_property("restart_delay_ms", "RestartDelay",
         "delay before the first restart; if it is 0, the second one waits 500 ms", 0, NEVER_MS, "ms"),
-    settable("restart_backoff_factor", "",
+    resource_property("restart_backoff_factor", "",
         "factor by which the delay grows with each restart within the period; 1: constant delay", 1, 100),
-    settable("restart_delay_limit_ms", "", "longest delay before a restart", 0, NEVER_MS, "ms"),
-    settable("retry_period_on_failure_ms", "RetryPeriodOnFailure",
+    resource_property("restart_delay_limit_ms", "", "longest delay before a restart", 0, NEVER_MS, "ms"),
+    resource_property("retry_period_on_failure_ms", "RetryPeriodOnFailure",
         "if no restarts are left, the cluster tries again after 30 s, doubling up to this pause",
         1000, NEVER_MS, "ms", named={NEVER_MS: "never"}),
-    settable("embedded_failure_action", "EmbeddedFailureAction",
+    resource_property("embedded_failure_action", "EmbeddedFailureAction",
         "if something inside the resource fails: none, log, or recover as after its own failure"),
-    settable("already_running_action", "",
+    resource_property("already_running_action", "",
         "if the resource already runs before its start: adopt it, restart it, or fail"),
-    settable("critical", "",
+    resource_property("critical", "",
         "if false, the group neither moves nor counts as failed when the resource has failed permanently"),
-    settable("pending_timeout_ms", "PendingTimeout",
+    resource_property("pending_timeout_ms", "PendingTimeout",
         "longest time without progress during a start or stop", 10, NEVER_MS, "ms"),
-    settable("deadlock_timeout_ms", "DeadlockTimeout",
+    resource_property("deadlock_timeout_ms", "DeadlockTimeout",
         "longest duration of one call of the resource type", 1000, NEVER_MS, "ms"),
-    settable("looks_alive_poll_interval_ms", "LooksAlivePollInterval",
+    resource_property("looks_alive_poll_interval_ms", "LooksAlivePollInterval",
         "time between quick health checks", 10, NEVER_MS, "ms", set_by_type=True),
-    settable("is_alive_poll_interval_ms", "IsAlivePollInterval",
+    resource_property("is_alive_poll_interval_ms", "IsAlivePollInterval",
         "time between thorough health checks", 10, NEVER_MS, "ms", set_by_type=True),
-    settable("health_check", "",
+    resource_property("health_check", "",
         "additional health check: http://ADDRESS:PORT/PATH, https://…, tcp://ADDRESS:PORT or command:/PATH ARGUMENTS",
         form=PropertyForm.HEALTH_CHECK, path_use=PathUse.PROGRAM),
-    settable("health_check_user", "", "user that runs the command of health_check"),
-    settable("health_check_interval_ms", "", "time between two health checks", 100, NEVER_MS, "ms"),
-    settable("health_check_timeout_ms", "", "longest duration of a health check", 10, NEVER_MS, "ms"),
-    settable("health_check_failures", "",
+    resource_property("health_check_user", "", "user that runs the command of health_check"),
+    resource_property("health_check_interval_ms", "", "time between two health checks", 100, NEVER_MS, "ms"),
+    resource_property("health_check_timeout_ms", "", "longest duration of a health check", 10, NEVER_MS, "ms"),
+    resource_property("health_check_failures", "",
         "failed health checks in a row after which the resource has failed", 1, 1000),
-    settable("health_check_start_ms", "",
+    resource_property("health_check_start_ms", "",
         "time after a start in which failed health checks do not count, until one has passed", 0, NEVER_MS, "ms"),
-    settable("separate_monitor", "SeparateMonitor", "run the resource in its own resource host", set_by_type=True),
-    settable("stop_failure_action", "",
+    resource_property("separate_monitor", "SeparateMonitor", "run the resource in its own resource host", set_by_type=True),
+    resource_property("stop_failure_action", "",
         "if the resource does not stop: hold the group, kill it, or fence the node; default: as its type",
         set_by_type=True),
-    settable("standbys", "",
+    resource_property("standbys", "",
         "replicas beside the primary, the preferred owners first; all: one on each possible owner",
         0, MAX_STANDBYS, named={MAX_STANDBYS: "all"}),
-    settable("acceptable_loss", "",
+    resource_property("acceptable_loss", "",
         "if replicas are missing: wait, so that no change is lost (none), or continue with the newest replica (any)"),
-    settable("synchronous_standbys", "",
+    resource_property("synchronous_standbys", "",
         "replicas that must have a commit before it is acknowledged, as long as so many follow", 1, MAX_STANDBYS),
-    settable("required_standbys", "",
+    resource_property("required_standbys", "",
         "strict mode: commits wait while fewer replicas follow; 0: the primary continues alone", 0, MAX_STANDBYS),
-    settable("asynchronous_nodes", "", "nodes for whose replicas no commit waits"),
-    settable("never_primary_nodes", "", "nodes whose replicas never become the primary; no commit waits for them"),
+    resource_property("asynchronous_nodes", "", "nodes for whose replicas no commit waits"),
+    resource_property("never_primary_nodes", "", "nodes whose replicas never become the primary; no commit waits for them"),
 )
 # fmt: on
 
-RESOURCE: Final = PropertyClass(
+RESOURCE_SCHEMA: Final = PropertySchema(
     "resource",
     RESOURCE_PROPERTIES,
     (
-        ID,
-        NAME,
+        ID_PROPERTY,
+        NAME_PROPERTY,
         read_only_property("type", "Type", "chosen when the resource is created"),
-        STATE,
+        STATE_PROPERTY,
         read_only_property("owner_group", "OwnerGroup", "to change it, use the command move-to-group"),
         read_only_property("owner", "OwnerNode", "node that owns the group"),
         read_only_property(
@@ -134,7 +134,7 @@ RESOURCE: Final = PropertyClass(
     ),
 )
 
-RESOURCE_TYPE: Final = PropertyClass(
+RESOURCE_TYPE_SCHEMA: Final = PropertySchema(
     "type",
     (),
     (

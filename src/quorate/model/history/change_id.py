@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-RANDOM_BYTES: Final = 10
+ULID_RANDOM_BYTES: Final = 10
 _DIGITS: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 _LENGTH: Final = 26
 CHANGE_ID_PATTERN: Final = f"^[0-7][{_DIGITS}]{{{_LENGTH - 1}}}$"

@@ -14,57 +14,57 @@ from quorate.model.backup.compression import decompress
 from quorate.model.base import Value, decode, encode
 from quorate.model.monitoring.incident import IncidentOutcome
 
-PACKED_FROM_BYTES: Final = 16 << 10
-MAX_VALUES_BYTES: Final = 300 << 10
+COMPRESSION_THRESHOLD_BYTES: Final = 16 << 10
+MAX_COMPRESSED_BYTES: Final = 300 << 10
 """Maximum size of a compressed record. Above it, the values are omitted, and the record says so."""
-MAX_PLAIN_BYTES: Final = 32 << 20
+MAX_UNCOMPRESSED_BYTES: Final = 32 << 20
 """Maximum uncompressed size of one change's values."""
 
-Plain = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-class Edit(Value, frozen=True, kw_only=True):
+class KeyEdit(Value, frozen=True, kw_only=True):
     """The old and new value of one store key in a configuration change, without secrets.
 
     `before` is None if the change created the key, and `after` is None if the change deleted it.
     """
 
     key: str
-    before: Plain | None = None
-    after: Plain | None = None
+    before: JsonObject | None = None
+    after: JsonObject | None = None
 
 
-class PastValues(Value, frozen=True, kw_only=True):
+class ChangeValues(Value, frozen=True, kw_only=True):
     """The old and new values of one configuration change, stored under the id of its audit record."""
 
-    edits: tuple[Edit, ...] = ()
+    edits: tuple[KeyEdit, ...] = ()
     packed: bytes = b""
     """The compressed edits, if they are large."""
     left_out: int = 0
     """The number of edits that were too large to be stored."""
 
 
-class HistoryFloor(Value, frozen=True, kw_only=True):
+class HistoryPrunePoint(Value, frozen=True, kw_only=True):
     """The pruning point of the history: all changes up to this store revision were deleted."""
 
     revision: int
 
 
-def pack(edits: tuple[Edit, ...]) -> PastValues:
+def pack_edits(edits: tuple[KeyEdit, ...]) -> ChangeValues:
     """Build the history record for a change's edits. Large edits are compressed, and oversized ones are omitted."""
     plain = encode(edits)
-    if len(plain) < PACKED_FROM_BYTES:
-        return PastValues(edits=edits)
+    if len(plain) < COMPRESSION_THRESHOLD_BYTES:
+        return ChangeValues(edits=edits)
     packed = zlib.compress(plain)
-    too_large = len(plain) > MAX_PLAIN_BYTES or len(packed) > MAX_VALUES_BYTES
-    return PastValues(left_out=len(edits)) if too_large else PastValues(packed=packed)
+    too_large = len(plain) > MAX_UNCOMPRESSED_BYTES or len(packed) > MAX_COMPRESSED_BYTES
+    return ChangeValues(left_out=len(edits)) if too_large else ChangeValues(packed=packed)
 
 
-def unpack(record: PastValues, where: str) -> tuple[Edit, ...]:
+def unpack_edits(record: ChangeValues, where: str) -> tuple[KeyEdit, ...]:
     """Return the edits in a history record, decompressed if needed. Raise CorruptData if they are invalid."""
     if not record.packed:
         return record.edits
-    return decode(decompress(record.packed, MAX_PLAIN_BYTES, where), tuple[Edit, ...], where)
+    return decode(decompress(record.packed, MAX_UNCOMPRESSED_BYTES, where), tuple[KeyEdit, ...], where)
 
 
 ChangeAction = Literal["added", "changed", "removed"]
@@ -95,7 +95,7 @@ class MovedGroupView(Value, frozen=True, kw_only=True):
     """The outcome for one group that was moved by an administrator's request, as the history shows it."""
 
     group: str
-    former: str
+    previous_owner: str
     """The node that the group left."""
     owner: str
     outcome: IncidentOutcome
@@ -124,7 +124,7 @@ class PastChangeView(Value, frozen=True, kw_only=True):
     """The number of further groups that moved, whose details are not stored."""
 
 
-class Difference(Value, frozen=True, kw_only=True):
+class ConfigurationDiff(Value, frozen=True, kw_only=True):
     """The differences between the configurations at two revisions."""
 
     since: int

@@ -14,7 +14,7 @@ class MovedGroup(Value, frozen=True, kw_only=True):
 
     id: str
     name: str
-    former: int
+    previous_owner: int
     """The number of the node that the group left."""
     owner: int
     """The number of the node that owned the group at the end of the move."""

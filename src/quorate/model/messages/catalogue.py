@@ -33,9 +33,9 @@ from quorate.model.messages import (
     validation,
     witnesses,
 )
-from quorate.model.messages.message import Message, Messages, filled
+from quorate.model.messages.message import Message, Messages, fill_template
 
-AREAS: Final[dict[str, Messages]] = {
+PROBLEMS_BY_AREA: Final[dict[str, Messages]] = {
     "access": access.PROBLEMS,
     "alerts": alerts.PROBLEMS,
     "checks and labels": checks.PROBLEMS,
@@ -63,26 +63,31 @@ AREAS: Final[dict[str, Messages]] = {
 }
 """The error and warning messages by subject area, in the order of docs/reference/messages.md."""
 
-REASONS: Final[dict[str, Messages]] = {
+REASONS_BY_CATEGORY: Final[dict[str, Messages]] = {
     "decisions": reasons.REASONS,
-    "causes of assignments": reasons.CAUSES,
-    "proofs that nothing runs on a lost node": reasons.PROOFS,
+    "causes of assignments": reasons.ASSIGNMENT_CAUSES,
+    "proofs that nothing runs on a lost node": reasons.STOP_PROOFS,
 }
-EVENTS: Final[dict[str, Messages]] = {"changes": events.EVENTS, "steps of incidents": events.STEPS}
-"""The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in `AREAS`."""
+EVENTS_BY_CATEGORY: Final[dict[str, Messages]] = {
+    "changes": events.EVENTS,
+    "steps of incidents": events.TIMELINE_ENTRIES,
+}
+"""The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in `PROBLEMS_BY_AREA`."""
 
-STATUSES: Final = (403, 429, 503, 413, 409, 422, 406, 404)
+HTTP_STATUS_PRECEDENCE: Final = (403, 429, 503, 413, 409, 422, 406, 404)
 """The HTTP statuses of errors, by precedence. A response with several problems gets the first that applies."""
 
-_BY_CODE: Final[Messages] = {code: message for area in AREAS.values() for code, message in area.items()}
+_BY_CODE: Final[Messages] = {
+    code: get_message for area in PROBLEMS_BY_AREA.values() for code, get_message in area.items()
+}
 
 
-def is_known(code: str) -> bool:
+def is_known_code(code: str) -> bool:
     """Return True if the message catalog has an error or warning with this code."""
     return code in _BY_CODE
 
 
-def message(code: str) -> Message:
+def get_message(code: str) -> Message:
     """Return the error or warning message with this code. Raise KeyError if the catalog has none."""
     return _BY_CODE[code]
 
@@ -93,10 +98,10 @@ def http_status(codes: Iterable[str]) -> int:
     Unknown codes, which a newer node can send, are treated as 422.
     """
     found = {_BY_CODE[code].status if code in _BY_CODE else 422 for code in codes}
-    return min(found, key=STATUSES.index, default=422)
+    return min(found, key=HTTP_STATUS_PRECEDENCE.index, default=422)
 
 
-def in_words(code: str, values: dict[str, object]) -> tuple[str, str]:
+def render_message(code: str, values: dict[str, object]) -> tuple[str, str]:
     """Return the text and the remedy of the message `code`, with its placeholders filled from `values`."""
-    found = message(code)
-    return filled(found.text, values), filled(found.remedy, values)
+    found = get_message(code)
+    return fill_template(found.text, values), fill_template(found.remedy, values)

@@ -10,14 +10,14 @@ from typing import Final
 
 from quorate.model.messages.message import Message, Messages
 
-BY_HAND: Final = "`quorate history list` shows who made the change, when and why."
+MANUAL_CHANGE_REMEDY: Final = "`quorate history list` shows who made the change, when and why."
 
 EVENTS: Final[Messages] = {
     "cluster_changed": Message(
         "cluster {name} was changed: {fields:PROPERTIES}",
-        cause=BY_HAND,
+        cause=MANUAL_CHANGE_REMEDY,
     ),
-    "cluster_renamed": Message("cluster {former} was renamed to {name}", cause=BY_HAND),
+    "cluster_renamed": Message("cluster {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "coordinator_changed": Message(
         "{name!n} is the coordinator now (epoch {epoch:NUMBER})",
         cause="The previous coordinator failed, was stopped, or gave its role to this node.",
@@ -31,40 +31,40 @@ EVENTS: Final[Messages] = {
         "the failure inside resource {name} is over",
         cause="The type of the resource does not report the failure any more.",
     ),
-    "resource_type_changed": Message("resource type {name} has a new version", cause=BY_HAND),
-    "resource_type_created": Message("resource type {name} was registered", cause=BY_HAND),
-    "resource_type_deleted": Message("resource type {name} was unregistered", cause=BY_HAND),
+    "resource_type_changed": Message("resource type {name} has a new version", cause=MANUAL_CHANGE_REMEDY),
+    "resource_type_created": Message("resource type {name} was registered", cause=MANUAL_CHANGE_REMEDY),
+    "resource_type_deleted": Message("resource type {name} was unregistered", cause=MANUAL_CHANGE_REMEDY),
     "alert_receiver_changed": Message(
         "alert receiver {name} was changed: {fields:PROPERTIES}",
-        cause=BY_HAND,
+        cause=MANUAL_CHANGE_REMEDY,
     ),
-    "alert_receiver_created": Message("alert receiver {name} was created", cause=BY_HAND),
-    "alert_receiver_deleted": Message("alert receiver {name} was deleted", cause=BY_HAND),
-    "check_changed": Message("check {name} was changed: {fields:PROPERTIES}", cause=BY_HAND),
-    "check_created": Message("check {name} was created", cause=BY_HAND),
-    "check_deleted": Message("check {name} was deleted", cause=BY_HAND),
-    "fault_domains_changed": Message("the fault domains were changed", cause=BY_HAND),
+    "alert_receiver_created": Message("alert receiver {name} was created", cause=MANUAL_CHANGE_REMEDY),
+    "alert_receiver_deleted": Message("alert receiver {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
+    "check_changed": Message("check {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
+    "check_created": Message("check {name} was created", cause=MANUAL_CHANGE_REMEDY),
+    "check_deleted": Message("check {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
+    "fault_domains_changed": Message("the fault domains were changed", cause=MANUAL_CHANGE_REMEDY),
     "fence_device_changed": Message(
         "fence device {name} was changed: {fields:PROPERTIES}",
-        cause=BY_HAND,
+        cause=MANUAL_CHANGE_REMEDY,
     ),
-    "fence_device_created": Message("fence device {name} was created", cause=BY_HAND),
-    "fence_device_deleted": Message("fence device {name} was deleted", cause=BY_HAND),
+    "fence_device_created": Message("fence device {name} was created", cause=MANUAL_CHANGE_REMEDY),
+    "fence_device_deleted": Message("fence device {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "group_assigned": Message(
         "group {name} is assigned to {owner!n}: {cause}",
         cause="The node is the owner of the group now, and starts the group if the group should be online.",
     ),
     "group_changed": Message(
         "group {name} was changed: {fields:PROPERTIES}",
-        cause=BY_HAND,
+        cause=MANUAL_CHANGE_REMEDY,
     ),
-    "group_created": Message("group {name} was created", cause=BY_HAND),
-    "group_deleted": Message("group {name} was deleted", cause=BY_HAND),
+    "group_created": Message("group {name} was created", cause=MANUAL_CHANGE_REMEDY),
+    "group_deleted": Message("group {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "group_leaving": Message(
         "group {name} moves from {owner!n} to {to!n}: {cause}",
         cause="The group first stops on its current owner, and is then assigned to the other node.",
     ),
-    "group_renamed": Message("group {former} was renamed to {name}", cause=BY_HAND),
+    "group_renamed": Message("group {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "incident": Message(
         "{summary}",
         cause="A node or a resource failed, and the failover of all affected groups has ended. SUMMARY says "
@@ -147,7 +147,7 @@ EVENTS: Final[Messages] = {
         cause="The cluster does not admit the node until the quarantine is over, unless the quorum needs the "
         "node (`quarantine_threshold`, `quarantine_duration_s`).",
     ),
-    "node_renamed": Message("{former!n} was renamed to {name}", cause=BY_HAND),
+    "node_renamed": Message("{former!n} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "node_resumed": Message("{name!n} takes groups again", cause="Somebody ended the pause or drain of the node."),
     "node_stopping": Message(
         "{name!n} is stopping",
@@ -167,7 +167,7 @@ EVENTS: Final[Messages] = {
         "{name!n} is not in quarantine any more",
         cause="Somebody ended the quarantine, so the node can be admitted now.",
     ),
-    "quorum_changed": Message("the quorum settings were changed: {fields:PROPERTIES}", cause=BY_HAND),
+    "quorum_changed": Message("the quorum settings were changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
     "reconnected": Message(
         "earlier events may be missing. Read the current state of the cluster",
         cause="The client has just begun to watch, or it was disconnected for so long that this node has deleted older "
@@ -175,10 +175,10 @@ EVENTS: Final[Messages] = {
     ),
     "resource_changed": Message(
         "resource {name} was changed: {fields:PROPERTIES}",
-        cause=BY_HAND,
+        cause=MANUAL_CHANGE_REMEDY,
     ),
-    "resource_created": Message("resource {name} was created", cause=BY_HAND),
-    "resource_deleted": Message("resource {name} was deleted", cause=BY_HAND),
+    "resource_created": Message("resource {name} was created", cause=MANUAL_CHANGE_REMEDY),
+    "resource_deleted": Message("resource {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "resource_locked": Message(
         "resource {name} is locked by its type: {detail}",
         cause="The group cannot move or stop until the type unlocks the resource, for example after a backup.",
@@ -193,9 +193,9 @@ EVENTS: Final[Messages] = {
     ),
     "resource_regrouped": Message(
         "resource {name} was moved to group {group}",
-        cause=BY_HAND,
+        cause=MANUAL_CHANGE_REMEDY,
     ),
-    "resource_renamed": Message("resource {former} was renamed to {name}", cause=BY_HAND),
+    "resource_renamed": Message("resource {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "resource_state": Message(
         "resource {name} is {state} on {owner!n}{detail:[: DETAIL]}",
         cause="The owner reported a new state of the resource.",
@@ -210,15 +210,15 @@ EVENTS: Final[Messages] = {
     ),
     "set_changed": Message(
         "group set {name} was changed: {fields:PROPERTIES}",
-        cause=BY_HAND,
+        cause=MANUAL_CHANGE_REMEDY,
     ),
-    "set_created": Message("group set {name} was created", cause=BY_HAND),
-    "set_deleted": Message("group set {name} was deleted", cause=BY_HAND),
-    "set_renamed": Message("group set {former} was renamed to {name}", cause=BY_HAND),
+    "set_created": Message("group set {name} was created", cause=MANUAL_CHANGE_REMEDY),
+    "set_deleted": Message("group set {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
+    "set_renamed": Message("group set {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
 }
 """The events that `quorate events` shows."""
 
-STEPS: Final[Messages] = {
+TIMELINE_ENTRIES: Final[Messages] = {
     "assigned": Message("becomes the owner of group {group}", cause="The group starts on this node."),
     "coordinating": Message("becomes the coordinator", cause="The previous coordinator failed or was stopped."),
     "declared_down": Message(

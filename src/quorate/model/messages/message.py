@@ -36,12 +36,12 @@ Messages: TypeAlias = dict[str, Message]
 """Messages by code. A code is a stable snake_case identifier."""
 
 
-def with_kind(name: str) -> str:
+def with_node_prefix(name: str) -> str:
     """Prefix a node's name with "node ", unless it already begins with "node", as node1 does."""
     return name if name.casefold().startswith("node") else f"node {name}"
 
 
-def filled(template: str, values: dict[str, object]) -> str:
+def fill_template(template: str, values: dict[str, object]) -> str:
     """Fill the placeholders of a message template from `values`. Raise KeyError if a value is missing."""
     if "{" not in template:
         return template
@@ -50,7 +50,9 @@ def filled(template: str, values: dict[str, object]) -> str:
         parts.append(text)
         if name is not None:
             value = without_error_codes(str(values[name]))
-            parts.append(with_kind(value) if conversion == "n" else shlex.quote(value) if conversion == "q" else value)
+            parts.append(
+                with_node_prefix(value) if conversion == "n" else shlex.quote(value) if conversion == "q" else value
+            )
     whole = ""
     for part in parts:  # another program's error text may already end with a period
         whole = (whole.removesuffix(".") if part.startswith(". ") else whole) + part

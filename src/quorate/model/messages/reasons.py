@@ -544,7 +544,7 @@ REASONS: Final[Messages] = {
 }
 """The messages for the reasons in assignments, refusals and explanations (`Reason.code`)."""
 
-CAUSES: Final[Messages] = {
+ASSIGNMENT_CAUSES: Final[Messages] = {
     "cancelled": Message(
         "the move was cancelled",
         cause="The group was already stopping for the move, and starts on the same node again.",
@@ -605,7 +605,7 @@ CAUSES: Final[Messages] = {
 }
 """The messages that say why the cluster wrote an assignment (`Assignment.cause`)."""
 
-PROOFS: Final[Messages] = {
+STOP_PROOFS: Final[Messages] = {
     "": Message("no proof is recorded", cause="The record of the node does not say how it left the cluster."),
     "confirmed": Message(
         "an operator confirmed that it is off",

@@ -12,9 +12,9 @@ from quorate.model.security.secret import Secret
 
 AlertMode = Literal["mail", "webhook", "command"]
 AlertSeverity = Literal["error", "warning"]
-INCIDENT: Final = "incident"
+INCIDENT_ALERT_KIND: Final = "incident"
 """The kind of an alert about a failure that moved groups. All other kinds are codes of problems."""
-CANNOT_REPORT: Final = "node_cannot_report"
+CANNOT_REPORT_ALERT_KIND: Final = "node_cannot_report"
 """The kind of alert that a node sends while it cannot reach the cluster database."""
 
 
@@ -24,7 +24,7 @@ class AlertReceiver(Value, frozen=True, kw_only=True):
     name: str
     managed_by: str = ""
     """The label of the configuration file that manages this object (decision 0191), or empty."""
-    way: AlertMode
+    mode: AlertMode
     target: str
     """The mail addresses, the URL of the webhook, or the path of the command. Empty if the URL is a secret."""
     severity: AlertSeverity = "warning"
@@ -46,7 +46,7 @@ class AlertReceiver(Value, frozen=True, kw_only=True):
     no alerts."""
 
 
-class Delivery(Value, frozen=True, kw_only=True):
+class AlertDeliveryState(Value, frozen=True, kw_only=True):
     """The delivery state of one alert for one receiver."""
 
     began: bool = False
@@ -79,15 +79,15 @@ class Alert(Value, frozen=True, kw_only=True):
     """Kind and subject of each alert with the same cause. Receivers of this alert do not get those."""
     consequences: tuple[str, ...] = ()
     """The texts of the included alerts, for the first notification."""
-    deliveries: dict[str, Delivery] = {}
+    deliveries: dict[str, AlertDeliveryState] = {}
     """The delivery state, by lowercase receiver name."""
 
     @property
-    def whole_text(self) -> str:
+    def full_text(self) -> str:
         """The alert's message, followed by the messages of the alerts that it includes."""
         return "; ".join((self.what, *self.consequences))
 
     @property
-    def lasts(self) -> bool:
+    def is_resolvable(self) -> bool:
         """True if the alert is about an ongoing problem, and not about an incident that is already over."""
-        return self.kind != INCIDENT
+        return self.kind != INCIDENT_ALERT_KIND

@@ -25,7 +25,7 @@ InterruptionCause = Literal[
 - *no_majority*: the cluster had lost quorum, or all nodes were down.
 - *suspension*: the owner had no lease for a while, and then resumed.
 - *on_request*: an administrator kept the group offline."""
-NOT_COUNTED: Final[frozenset[InterruptionCause]] = frozenset({"maintenance", "on_request"})
+EXCLUDED_DOWNTIME_CAUSES: Final[frozenset[InterruptionCause]] = frozenset({"maintenance", "on_request"})
 """Causes that do not lower the availability of a group."""
 
 
@@ -36,7 +36,7 @@ class Interruption(Value, frozen=True, kw_only=True):
     cause: InterruptionCause
 
 
-class CauseTotal(Value, frozen=True, kw_only=True):
+class DowntimeTotals(Value, frozen=True, kw_only=True):
     """The count, total and maximum duration of a group's outages with one cause in one month."""
 
     number: int = 0
@@ -53,11 +53,11 @@ class GroupAvailability(Value, frozen=True, kw_only=True):
     """The end of the last recorded interruption. Interruptions before this time are not counted again."""
     open: Interruption | None = None
     """The current interruption, once it has lasted for some time."""
-    months: dict[str, dict[InterruptionCause, CauseTotal]] = {}
+    months: dict[str, dict[InterruptionCause, DowntimeTotals]] = {}
     """The interruptions by month, such as 2026-12, and by cause."""
 
 
-class LastCoordinator(Value, frozen=True, kw_only=True):
+class CoordinatorActivity(Value, frozen=True, kw_only=True):
     """When a coordinator was last active. Its successor uses this to compute how long the cluster had none."""
 
     at_s: float

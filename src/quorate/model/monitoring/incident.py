@@ -42,7 +42,7 @@ class IncidentGroup(Value, frozen=True, kw_only=True):
 
     id: str
     name: str
-    former: int
+    previous_owner: int
     """The number of the previous owner."""
     owner: int
     """The number of the last owner."""
@@ -79,7 +79,7 @@ class Incident(Value, frozen=True, kw_only=True):
     cause: IncidentCause
     nodes: tuple[int, ...]
     """The numbers of the nodes that failed or lost their leases, or on which the resource failed."""
-    sentence: str
+    summary: str
     """A plain sentence that says what happened."""
     began_s: float
     """The wall time at which the incident began, in seconds. Informational only."""

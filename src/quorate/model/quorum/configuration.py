@@ -12,18 +12,18 @@ from quorate.model.base import Value
 
 QuorumModel = Literal["node_majority", "node_and_disk_majority", "disk_only", "light_witness"]
 """The quorum models. With `light_witness`, two nodes vote, and the witness record says which may continue alone."""
-StorageKind = Literal["", "directory", "block_device", "witness", "share", "s3", "azure"]
+QuorumStorageKind = Literal["", "directory", "block_device", "witness", "share", "s3", "azure"]
 """The kinds of quorum storage. `witness` is a witness host, which always runs the member of the quorum resource.
 `share`, `s3` and `azure` contain the record of a light witness."""
 
-LIGHT_KINDS: Final = frozenset[StorageKind]({"share", "s3", "azure"})
-MEMBER_MODELS: Final = frozenset[QuorumModel]({"node_and_disk_majority", "disk_only"})
+LIGHT_WITNESS_STORAGE_KINDS: Final = frozenset[QuorumStorageKind]({"share", "s3", "azure"})
+QUORUM_RESOURCE_MODELS: Final = frozenset[QuorumModel]({"node_and_disk_majority", "disk_only"})
 """The models in which the quorum resource has an etcd member."""
 
-QUORUM_VOTER: Final = 0
+QUORUM_RESOURCE_VOTER_ID: Final = 0
 """The number of the quorum resource among the voters. Nodes have the numbers from 1."""
 
-MEMBER_NAME: Final = "quorum"
+QUORUM_MEMBER_NAME: Final = "quorum"
 """Name of the quorum resource's etcd member."""
 
 
@@ -34,7 +34,7 @@ class QuorumSpec(Value, frozen=True, kw_only=True):
     """
 
     model: QuorumModel = "node_majority"
-    kind: StorageKind = ""
+    kind: QuorumStorageKind = ""
     path: str = ""
     """The path of the quorum storage or of the light witness's record, the same for every node. For a witness host,
     `address:port`."""
@@ -56,7 +56,7 @@ class QuorumSpec(Value, frozen=True, kw_only=True):
     node."""
 
 
-class QuorumStatus(Value, frozen=True, kw_only=True):
+class QuorumStorageStatus(Value, frozen=True, kw_only=True):
     """One node's status report about the shared quorum storage or the light witness."""
 
     incarnation: str
@@ -89,6 +89,6 @@ class ForcedQuorum(Value, frozen=True, kw_only=True):
     author: str
     node: int
     without: tuple[int, ...]
-    """The voters that were declared lost. They include `QUORUM_VOTER` if the quorum resource was lost."""
+    """The voters that were declared lost. They include `QUORUM_RESOURCE_VOTER_ID` if the quorum resource was lost."""
     had_vote: bool = True
     """False if `node` had given up its vote. Any single lost node may then still have a majority."""

@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue, Value
 
 Version = tuple[int, ...]
 
-MIN_BEFORE_UPGRADE: Final[dict[Version, Version]] = {(3, 5): (3, 5, 26), (3, 6): (3, 6, 11)}
+MIN_VERSION_BEFORE_UPGRADE: Final[dict[Version, Version]] = {(3, 5): (3, 5, 26), (3, 6): (3, 6, 11)}
 """Minimum version that all members must run before any of them leaves the series, by etcd's upgrade guides.
 
 etcd 3.5 before 3.5.26 can store a voter as a learner, and 3.6 then exits at every start (etcd issue 19557)."""
@@ -53,7 +53,7 @@ class UnsafeUpgrade(LocalValue):
     """True if all members must run this version first. Otherwise only this member needs it."""
 
 
-def numbers(version: str) -> Version:
+def parse_etcd_version(version: str) -> Version:
     """Parse a version or series into a tuple such as (3, 5, 16). Return () if it is invalid."""
     found = re.fullmatch(r"(\d{1,4})\.(\d{1,4})(?:\.(\d{1,4}))?(?:\+\S*)?", version, re.ASCII)
     return tuple(int(number) for number in found.groups() if number is not None) if found else ()
@@ -69,27 +69,32 @@ def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeUpgrade | Non
 
     Return the reason if that is unsafe. Return None if it is safe, or if a version is unknown.
     """
-    series, data = numbers(offered)[:2], numbers(known.data)[:2]
+    series, data = parse_etcd_version(offered)[:2], parse_etcd_version(known.data)[:2]
     if not series or not data or series == data:
         return None
     if series < data:
-        return UnsafeUpgrade(f"it cannot read the data of the cluster, which are those of etcd {known.data}", _of(data))
+        return UnsafeUpgrade(
+            f"it cannot read the data of the cluster, which are those of etcd {known.data}",
+            _describe_upgradable_versions(data),
+        )
     following = (data[0], data[1] + 1)
     if series > following:
         why = (
             f"the data of the cluster are those of etcd {known.data}, and etcd cannot skip {format_version(following)}"
         )
-        return UnsafeUpgrade(why, _of(following), everywhere=True)
-    needed = MIN_BEFORE_UPGRADE.get(data, ())
-    if older := [f"{name} has {one}" for name, one in sorted(known.members.items()) if () < numbers(one) < needed]:
+        return UnsafeUpgrade(why, _describe_upgradable_versions(following), everywhere=True)
+    needed = MIN_VERSION_BEFORE_UPGRADE.get(data, ())
+    if older := [
+        f"{name} has {one}" for name, one in sorted(known.members.items()) if () < parse_etcd_version(one) < needed
+    ]:
         why = f"all members must first run {format_version(needed)} or later, but {', '.join(older)}"
-        return UnsafeUpgrade(why, _of(data), everywhere=True)
+        return UnsafeUpgrade(why, _describe_upgradable_versions(data), everywhere=True)
     return None
 
 
-def _of(series: Version) -> str:
+def _describe_upgradable_versions(series: Version) -> str:
     return (
-        f"{format_version(MIN_BEFORE_UPGRADE[series])} or a later {format_version(series)}"
-        if series in MIN_BEFORE_UPGRADE
+        f"{format_version(MIN_VERSION_BEFORE_UPGRADE[series])} or a later {format_version(series)}"
+        if series in MIN_VERSION_BEFORE_UPGRADE
         else format_version(series)
     )

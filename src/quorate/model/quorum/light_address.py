@@ -17,10 +17,10 @@ from collections.abc import Mapping
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.problems import Problem, Refused, error, quoted, similar_name
+from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name
 from quorate.model.security.secret_rule import is_secret_name
 
-LightKind = Literal["share", "s3", "azure"]
+LightWitnessKind = Literal["share", "s3", "azure"]
 
 
 class ShareAddress(Value, frozen=True, kw_only=True, tag="share"):
@@ -47,7 +47,7 @@ class AzureAddress(Value, frozen=True, kw_only=True, tag="azure"):
     endpoint: str
 
 
-LightAddress = ShareAddress | S3Address | AzureAddress
+LightWitnessAddress = ShareAddress | S3Address | AzureAddress
 
 _S3_FORM: Final = "s3://BUCKET/PREFIX?region=NAME&endpoint=URL; only BUCKET, and region or endpoint, are needed"
 _AZURE_FORM: Final = "azure://CONTAINER/PREFIX?account=NAME&endpoint=URL; only CONTAINER and account are needed"
@@ -62,7 +62,7 @@ _ENDPOINT: Final = re.compile(
 _MAX_PREFIX_LENGTH: Final = 512
 
 
-def parse_light_address(kind: LightKind, text: str) -> LightAddress:
+def parse_light_witness_address(kind: LightWitnessKind, text: str) -> LightWitnessAddress:
     """Parse a light witness address. Raise Refused with all problems."""
     match kind:
         case "share":
@@ -75,18 +75,18 @@ def parse_light_address(kind: LightKind, text: str) -> LightAddress:
 
 def _share(text: str) -> ShareAddress:
     if not text.startswith("/") or "\0" in text:
-        raise Refused([error("light_address_relative", where="witness", path=quoted(text))])
+        raise Refused([error("light_address_relative", where="witness", path=quote_name(text))])
     return ShareAddress(path=text)
 
 
 def _s3(text: str) -> S3Address:
     problems: list[Problem] = []
-    bucket, prefix, options = _parts("s3", text, _S3_FORM, ("region", "endpoint"), problems)
+    bucket, prefix, options = _split_url("s3", text, _S3_FORM, ("region", "endpoint"), problems)
     if not _BUCKET.fullmatch(bucket) or ".." in bucket:
-        problems.append(error("light_address_bucket", where="witness", bucket=quoted(bucket)))
+        problems.append(error("light_address_bucket", where="witness", bucket=quote_name(bucket)))
     region = options.get("region", "")
     if "region" in options and not _REGION.fullmatch(region):
-        problems.append(error("light_address_region", where="region", region=quoted(region)))
+        problems.append(error("light_address_region", where="region", region=quote_name(region)))
     elif not options.keys() & {"region", "endpoint"}:
         problems.append(error("light_address_region_missing", where="region"))
     problems += _endpoint_problems(options)
@@ -98,14 +98,14 @@ def _s3(text: str) -> S3Address:
 
 def _azure(text: str) -> AzureAddress:
     problems: list[Problem] = []
-    container, prefix, options = _parts("azure", text, _AZURE_FORM, ("account", "endpoint"), problems)
+    container, prefix, options = _split_url("azure", text, _AZURE_FORM, ("account", "endpoint"), problems)
     if not 3 <= len(container) <= 63 or not _CONTAINER.fullmatch(container):
-        problems.append(error("light_address_container", where="witness", container=quoted(container)))
+        problems.append(error("light_address_container", where="witness", container=quote_name(container)))
     account = options.get("account", "")
     if "account" not in options:
         problems.append(error("light_address_account_missing", where="account"))
     elif not _ACCOUNT.fullmatch(account):
-        problems.append(error("light_address_account", where="account", account=quoted(account)))
+        problems.append(error("light_address_account", where="account", account=quote_name(account)))
     problems += _endpoint_problems(options)
     if problems:
         raise Refused(problems)
@@ -113,18 +113,20 @@ def _azure(text: str) -> AzureAddress:
     return AzureAddress(container=container, prefix=prefix, account=account, endpoint=endpoint)
 
 
-def _parts(
+def _split_url(
     scheme: str, text: str, form: str, known: tuple[str, ...], problems: list[Problem]
 ) -> tuple[str, str, Mapping[str, str]]:
     """Return the bucket or container, the prefix and the options. Raise Refused if the scheme is wrong."""
     if not text.startswith(f"{scheme}://"):
-        address = quoted(text.partition("?")[0])  # without the options, because one can be a secret
+        address = quote_name(text.partition("?")[0])  # without the options, because one can be a secret
         raise Refused([error("light_address_form", where="witness", address=address, scheme=scheme, form=form)])
     place, _, query = text.removeprefix(f"{scheme}://").partition("?")
     name, _, prefix = place.partition("/")
     prefix = prefix.rstrip("/")
     if prefix and (len(prefix) > _MAX_PREFIX_LENGTH or not all(map(_SEGMENT.fullmatch, prefix.split("/")))):
-        problems.append(error("light_address_prefix", where="witness", prefix=quoted(prefix), most=_MAX_PREFIX_LENGTH))
+        problems.append(
+            error("light_address_prefix", where="witness", prefix=quote_name(prefix), most=_MAX_PREFIX_LENGTH)
+        )
     options: dict[str, str] = {}
     for option in query.split("&") if query else ():
         key, _, value = option.partition("=")
@@ -133,17 +135,17 @@ def _parts(
         elif key in known:
             options[key] = value
         else:
-            problems.append(_unknown(key, known))
+            problems.append(_unknown_option_problem(key, known))
     return name, prefix, options
 
 
-def _unknown(key: str, known: tuple[str, ...]) -> Problem:
+def _unknown_option_problem(key: str, known: tuple[str, ...]) -> Problem:
     """The option's value is never included, because it can be a secret."""
     if is_secret_name(key):
-        return error("light_address_secret", where="witness", option=quoted(key))
-    similar = similar_name(key, known)
+        return error("light_address_secret", where="witness", option=quote_name(key))
+    similar = suggest_name(key, known)
     return error(
-        "light_address_option_unknown", where="witness", similar=similar, option=quoted(key), known=", ".join(known)
+        "light_address_option_unknown", where="witness", similar=similar, option=quote_name(key), known=", ".join(known)
     )
 
 
@@ -155,5 +157,5 @@ def _endpoint_problems(options: Mapping[str, str]) -> list[Problem]:
         return [error("light_address_credentials", where="endpoint")]
     matched = _ENDPOINT.fullmatch(endpoint)
     if matched is None or not 1 <= int(matched.group(1) or 1) <= 65535:
-        return [error("light_address_endpoint", where="endpoint", endpoint=quoted(endpoint))]
+        return [error("light_address_endpoint", where="endpoint", endpoint=quote_name(endpoint))]
     return []

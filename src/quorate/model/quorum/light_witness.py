@@ -9,17 +9,17 @@ from typing import Final
 
 from quorate.model.base import Value
 
-BOTH: Final = 0
+HOLDER_EITHER_NODE: Final = 0
 """The value of `holder` if either node may continue alone."""
-CLOSED: Final = -1
+HOLDER_CLOSED: Final = -1
 """The value of `holder` if no node may continue alone, because the light witness is being removed."""
 
 
-MAX_RECORD_BYTES: Final = 1 << 16
+MAX_WITNESS_RECORD_BYTES: Final = 1 << 16
 """Maximum record size that is read. Nodes write smaller ones, but a share or bucket can contain anything."""
 
 
-class LightRecord(Value, frozen=True, kw_only=True):
+class LightWitnessRecord(Value, frozen=True, kw_only=True):
     """The tiebreaker record on a file share or object store, which says which of two nodes may continue alone.
 
     `generation` increases with every write. `claim` is a random identifier of the last write.
@@ -32,7 +32,9 @@ class LightRecord(Value, frozen=True, kw_only=True):
     claim: str
 
 
-def next_record(previous: LightRecord | None, seen: int, *, cluster: str, holder: int, claim: str) -> LightRecord:
+def next_witness_record(
+    previous: LightWitnessRecord | None, seen: int, *, cluster: str, holder: int, claim: str
+) -> LightWitnessRecord:
     """Build the next light witness record, with a generation above both that of `previous` and `seen`."""
     generation = max(previous.generation if previous is not None else 0, seen) + 1
-    return LightRecord(cluster=cluster, generation=generation, holder=holder, claim=claim)
+    return LightWitnessRecord(cluster=cluster, generation=generation, holder=holder, claim=claim)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 
-class MemberLog(NamedTuple):
+class RaftLogPosition(NamedTuple):
     """The position of the Raft log on an etcd member's disk.
 
     It only increases. If it is lower than before, the disk was restored from a backup or snapshot.
@@ -18,6 +18,6 @@ class MemberLog(NamedTuple):
     """The etcd member ID. A rebuilt member has a new one."""
     last_entry: int
 
-    def is_older_than(self, other: MemberLog) -> bool:
+    def is_older_than(self, other: RaftLogPosition) -> bool:
         """Return True if this log lacks entries that the same member had when `other` was read."""
         return self.member == other.member and self.last_entry < other.last_entry

@@ -7,15 +7,15 @@ from typing import Literal
 from quorate.model.base import Value
 from quorate.model.problems import Problem
 
-DiskAge = Literal["", "older", "ahead"]
+DiskDivergence = Literal["", "older", "ahead"]
 """How an etcd member's disk differs from the cluster. `older`: it was rolled back, and lacks log entries that it
 once had. `ahead`: it has changes that the store lacks."""
 
 
-class FullDisk(Value, frozen=True, kw_only=True):
+class NearlyFullDisk(Value, frozen=True, kw_only=True):
     """A file system that a node needs, and that is nearly full."""
 
-    folder: str
+    directory: str
     """One of the node's directories on this file system."""
     percent: int
     of_inodes: bool = False
@@ -24,7 +24,7 @@ class FullDisk(Value, frozen=True, kw_only=True):
     """Name of the resource whose data is in the directory. Empty for Quorate's directories."""
 
 
-class MemberStatus(Value, frozen=True, kw_only=True):
+class EtcdMemberStatus(Value, frozen=True, kw_only=True):
     """A node's health report about its local etcd member, its disks and its background tasks."""
 
     node: int
@@ -36,7 +36,7 @@ class MemberStatus(Value, frozen=True, kw_only=True):
     port: int = 0
     """The TCP port that another program uses, so that the member cannot start. 0 means none. `detail` names the
     program."""
-    age: DiskAge = ""
+    age: DiskDivergence = ""
     """How the member's disk compares with the store (decision 0130). Empty unless that causes a failure."""
     data_difference: str = ""
     """A description of the difference between the data of this member and of another one, if no majority can decide
@@ -45,7 +45,7 @@ class MemberStatus(Value, frozen=True, kw_only=True):
     """The disk's fsync latency, if it is too high. Otherwise 0."""
     election_ms: int = 0
     """The election timeout with which the member runs, if the profile has changed. Otherwise 0."""
-    full_disks: tuple[FullDisk, ...] = ()
+    full_disks: tuple[NearlyFullDisk, ...] = ()
     """The nearly full disks of the node. A node without a member reports them, too."""
     failed_tasks: dict[str, str] = {}
     """The daemon's recently failed background tasks, each with its exception type."""

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.quorum.etcd_versions import EtcdVersions
-from quorate.model.security.shared_keys import KeyStatus
+from quorate.model.security.shared_keys import KeyRotationProgress
 
 
-class WitnessRequest(Value, frozen=True, kw_only=True):
+class WitnessJoinRequest(Value, frozen=True, kw_only=True):
     """The request of a machine to become the witness host of a cluster."""
 
     secret: str
@@ -27,7 +27,7 @@ class WitnessRequest(Value, frozen=True, kw_only=True):
     """The wall time of the machine, in seconds since 1970. 0.0 means that its clock is not checked."""
 
 
-class WitnessedNode(Value, frozen=True, kw_only=True):
+class WitnessPeerNode(Value, frozen=True, kw_only=True):
     """The data about a node that a witness host needs."""
 
     node: int
@@ -40,16 +40,16 @@ class WitnessedNode(Value, frozen=True, kw_only=True):
     """The SHA-256 of the node's public key. The witness host identifies the node by it."""
 
 
-class WitnessResponse(Value, frozen=True, kw_only=True):
+class WitnessJoinResponse(Value, frozen=True, kw_only=True):
     """The response to a new witness host: its certificate and the CA in PEM, but no secret of the cluster."""
 
     cluster_id: str
     cluster_name: str
     profile: str
-    nodes: tuple[WitnessedNode, ...]
+    nodes: tuple[WitnessPeerNode, ...]
     certificate: str
     authority: str
-    key_progress: KeyStatus
+    key_progress: KeyRotationProgress
 
 
 class EnrolledWitness(Value, frozen=True, kw_only=True):
@@ -71,21 +71,21 @@ class WitnessKeysRequest(Value, frozen=True, kw_only=True):
     """A witness host's request for a new certificate from the cluster's current CA, signed with the host's key."""
 
     certificate_request: str
-    key_progress: KeyStatus
+    key_progress: KeyRotationProgress
     """The witness host's progress in the rotation of the shared keys."""
 
 
-class WitnessKeys(Value, frozen=True, kw_only=True):
+class WitnessCertificates(Value, frozen=True, kw_only=True):
     """The certificates, in PEM, with which a witness host can communicate with the nodes."""
 
-    key_progress: KeyStatus
+    key_progress: KeyRotationProgress
     certificate: str
-    authorities: str
+    ca_certificates: str
     under_way: bool
     """True while a key rotation is in progress. The witness host must then poll again soon."""
 
 
-class WitnessRecord(Value, frozen=True, kw_only=True):
+class WitnessHostState(Value, frozen=True, kw_only=True):
     """The state that a witness host stores locally for each cluster that it serves."""
 
     cluster_id: str
@@ -94,13 +94,13 @@ class WitnessRecord(Value, frozen=True, kw_only=True):
     name: str
     address: str
     peer_port: int
-    nodes: tuple[WitnessedNode, ...]
-    key_progress: KeyStatus = KeyStatus(number=1, step="done")
+    nodes: tuple[WitnessPeerNode, ...]
+    key_progress: KeyRotationProgress = KeyRotationProgress(number=1, step="done")
     etcd: EtcdVersions = EtcdVersions()
     """The version with which the member of this machine last ran, and the format of its data."""
 
 
-class WitnessLog(Value, frozen=True, kw_only=True):
+class WitnessLogPosition(Value, frozen=True, kw_only=True):
     """The log position of a witness host's etcd member.
 
     The witness host reports it to the nodes. Each responds with the newest position that it knows for that member.

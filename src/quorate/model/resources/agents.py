@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-TYPE_PREFIX: Final = "ocf:"
+OCF_TYPE_PREFIX: Final = "ocf:"
 
 _NEEDS_CLONE: Final = "only works with an instance on each node, and Quorate would run one instance"
 _REPLICATES: Final = "only works with instances on several nodes; with one instance, nothing would be replicated"
@@ -25,12 +25,12 @@ _WORK_ALONE: Final = frozenset({"db2", "mpathpersist", "mysql", "pgsql", "redis"
 """Promotable agents that also work as a single instance."""
 
 
-def is_agent(type_name: str) -> bool:
+def is_ocf_agent_type(type_name: str) -> bool:
     """Return True if this resource type is a non-promotable OCF agent: its name starts with `ocf:`."""
-    return type_name.startswith(TYPE_PREFIX)
+    return type_name.startswith(OCF_TYPE_PREFIX)
 
 
-def agent_refusal(name: str, actions: Collection[str] = ()) -> str:
+def unsupported_agent_reason(name: str, actions: Collection[str] = ()) -> str:
     """Return why Quorate does not support an OCF agent, as a phrase to follow its name; empty if it is supported.
 
     `name` excludes the provider. An agent whose `actions` include promote and notify is assumed to need several
@@ -40,7 +40,7 @@ def agent_refusal(name: str, actions: Collection[str] = ()) -> str:
     return _REFUSED.get(name, _REPLICATES if has_replicas else "")
 
 
-def agent_instance(resource_id: str) -> str:
+def ocf_instance_name(resource_id: str) -> str:
     """Return the `OCF_RESOURCE_INSTANCE` value for a resource.
 
     Agents name their pid files, state files and containers after it, so it must be unique on the node and stable while

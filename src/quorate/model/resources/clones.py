@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from quorate.model.base import replace
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
-AT: Final = "@"
+INSTANCE_SEPARATOR: Final = "@"
 """Separates a group from the node of its instance. No name or stored ID contains it."""
 
 T = TypeVar("T")
@@ -19,30 +19,30 @@ T = TypeVar("T")
 
 def instance_id(stored: str, node: int) -> str:
     """Return the ID of a cloned group's or resource's instance on a node, such as `ID@2`."""
-    return f"{stored}{AT}{node}"
+    return f"{stored}{INSTANCE_SEPARATOR}{node}"
 
 
-def stored_id(object_id: str) -> str:
+def strip_instance_suffix(object_id: str) -> str:
     """Strip the `@NODE` suffix from a clone instance's ID, giving the ID of the stored group or resource."""
-    return object_id.partition(AT)[0]
+    return object_id.partition(INSTANCE_SEPARATOR)[0]
 
 
 def instance_node(object_id: str) -> int:
     """Return the node number in an instance's ID, or 0 if the ID is not that of an instance."""
-    return int(object_id.partition(AT)[2] or 0)
+    return int(object_id.partition(INSTANCE_SEPARATOR)[2] or 0)
 
 
-def instance_group(spec: GroupSpec, node: int, node_name: str) -> GroupSpec:
+def instance_group_spec(spec: GroupSpec, node: int, node_name: str) -> GroupSpec:
     """Return the spec of a cloned group's instance on one node."""
-    return replace(spec, id=instance_id(spec.id, node), name=f"{spec.name}{AT}{node_name}", copies=1)
+    return replace(spec, id=instance_id(spec.id, node), name=f"{spec.name}{INSTANCE_SEPARATOR}{node_name}", instances=1)
 
 
-def may_be_cloned(spec: ResourceSpec) -> bool:
+def can_be_cloned(spec: ResourceSpec) -> bool:
     """Return True if the resource may be cloned. Checkpoints rule that out, because they have one writer."""
-    return spec.can_have_copies and not spec.checkpoints
+    return spec.can_be_cloned and not spec.checkpoints
 
 
-def instance_resource(spec: ResourceSpec, node: int) -> ResourceSpec:
+def instance_resource_spec(spec: ResourceSpec, node: int) -> ResourceSpec:
     """Return the spec of a cloned resource's instance on one node."""
     return replace(
         spec,

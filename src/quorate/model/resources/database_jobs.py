@@ -7,13 +7,13 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-DATABASE_TYPE: Final = "postgresql"
+POSTGRESQL_TYPE: Final = "postgresql"
 """The name of the PostgreSQL resource type, which supports database jobs and adopting existing data."""
-DATA_DIRECTORY: Final = "/var/lib/postgresql/quorate"
-NO_BACKUPS: Final = "this database has no backups; set its property backup_options"
-JOB_VERB: Final = "job"
-"""The type's operation that takes a `DatabaseJobRequest` and returns a `DatabaseJob`."""
-BACKUP_RECORD: Final = "postgresql-backups"
+POSTGRESQL_DATA_DIRECTORY: Final = "/var/lib/postgresql/quorate"
+NO_BACKUPS_MESSAGE: Final = "this database has no backups; set its property backup_options"
+DATABASE_JOB_OPERATION: Final = "job"
+"""The type's operation that takes a `DatabaseJobRequest` and returns a `DatabaseJobStatus`."""
+BACKUP_WRITER_KEY: Final = "postgresql-backups"
 """The key of the stored value that lets a resource write to its backup repository. A cluster restore omits it."""
 
 
@@ -51,7 +51,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     target: RestoreTarget = RestoreTarget()
     """For `restore`, which creates a new directory and changes no other. `plan` only validates it, and names its
     backup."""
-    folder: str = ""
+    directory: str = ""
     """For `inspect`, which checks whether the data in this directory can be adopted. Empty: the data directory."""
     will_adopt: bool = False
     """For `plan`, `restore` and `inspect`: also check that the new directory can replace the data directory."""
@@ -60,7 +60,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     own_data: str = ""
     own_timeline: int = 0
     """The system identifier and the timeline of the replicas. The node fills in both."""
-    other_folders: tuple[str, ...] = ()
+    other_directories: tuple[str, ...] = ()
     """The data directories of the other databases on this node. The node fills them in."""
 
 
@@ -77,10 +77,10 @@ class DatabaseBackup(Value, frozen=True, kw_only=True):
     """The size of the database."""
 
 
-class FoundData(Value, frozen=True, kw_only=True):
+class AdoptableData(Value, frozen=True, kw_only=True):
     """An existing or restored PostgreSQL data directory that a resource can take over as its data."""
 
-    folder: str
+    directory: str
     version: str
     backup: str = ""
     """The backup from which the directory was restored."""
@@ -90,24 +90,24 @@ class FoundData(Value, frozen=True, kw_only=True):
     """The wall time of the first commit that a restore to a time has left out. Otherwise 0."""
 
 
-class DatabaseJob(Value, frozen=True, kw_only=True):
+class DatabaseJobStatus(Value, frozen=True, kw_only=True):
     """The progress or result of a PostgreSQL backup or restore job. Failures are reported as errors instead."""
 
     is_done: bool = False
     progress: str = ""
     backups: tuple[DatabaseBackup, ...] = ()
     """The result of `list`, `backup`, `take`, `plan` and `verify`, the oldest first."""
-    found: FoundData | None = None
+    found: AdoptableData | None = None
     """The result of `restore` and `inspect`."""
     archived_s: float = 0.0
     """The wall time up to which `archive` or `verify` has all commits. For `plan`: when WAL was last archived."""
     reached: int = 0
     """The WAL position (LSN) up to which `archive` has archived. 0 if no primary writes to the repository."""
-    is_former_database: bool = False
+    is_previous_database: bool = False
     """For `plan`: the backup is from before a major upgrade, so its archive does not lead to the newest commits."""
     warnings: tuple[str, ...] = ()
 
 
-def with_group(text: str, group: str) -> str:
+def substitute_group_name(text: str, group: str) -> str:
     """Replace the placeholder GROUP in the commands that a resource's message suggests with the group's name."""
     return text.replace(" GROUP`", f" {shlex.quote(group)}`")

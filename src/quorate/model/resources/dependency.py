@@ -14,26 +14,28 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
-from quorate.model.resources.properties import MAX_FORM_CHARACTERS
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, error, quote_name
+from quorate.model.resources.properties import MAX_PARSED_VALUE_LENGTH
 
-Expression = tuple[tuple[str, ...], ...]
+DependencyExpression = tuple[tuple[str, ...], ...]
 
-RESOURCE: Final = "a name"
+EXPECTED_NAME_TEXT: Final = "a name"
 """How error messages refer to an expected resource name."""
 
 _TOKEN: Final = re.compile(r"\[[^\[\]]*\]|[(),]|[^\s\[\](),]+|\S")
 _WORDS: Final = frozenset({"and", "or", "(", ")", ",", "]", ""})
 
 
-def parse_dependency(text: str) -> tuple[Expression, tuple[Problem, ...]]:
+def parse_dependency(text: str) -> tuple[DependencyExpression, tuple[Problem, ...]]:
     """Parse a dependency expression such as `(a or b) and c`. Return its clauses, and all syntax errors.
 
     Empty text means no dependencies. Resource names are returned as written.
     """
-    if len(text) > MAX_FORM_CHARACTERS:
-        return (), (error("property_too_long", where="depends_on", property="depends_on", most=MAX_FORM_CHARACTERS),)
-    reader = _Reader(text)
+    if len(text) > MAX_PARSED_VALUE_LENGTH:
+        return (), (
+            error("property_too_long", where="depends_on", property="depends_on", most=MAX_PARSED_VALUE_LENGTH),
+        )
+    reader = _Parser(text)
     if not reader.tokens:
         return (), ()
     parts = reader.read()
@@ -44,19 +46,19 @@ def _is_name(word: str) -> bool:
     return word.casefold() not in _WORDS
 
 
-class _Reader:
+class _Parser:
     def __init__(self, text: str) -> None:
         self.problems: list[Problem] = []
         self.tokens = [(match.group(), match.start() + 1) for match in _TOKEN.finditer(text)]
         self.end = len(text) + 1
         self.at = 0
 
-    def read(self) -> Expression:
+    def read(self) -> DependencyExpression:
         words = {word.casefold() for word, _ in self.tokens}
         if "or" in words and words.isdisjoint({"and", ",", "(", ")"}):
             self.tokens = [("(", 1), *self.tokens, (")", self.end)]
         parts = [self._part()]
-        while self.at < len(self.tokens) and len(self.problems) < MAX_PROBLEMS:
+        while self.at < len(self.tokens) and len(self.problems) < MAX_REPORTED_PROBLEMS:
             word, place = self._next()
             if word.casefold() not in {"and", ","}:
                 self._fault(word, place, "`and`")
@@ -78,13 +80,13 @@ class _Reader:
         if _is_name(word):
             return self._name(word, place)
         if word != "(":
-            self._fault(word, place, RESOURCE)
+            self._fault(word, place, EXPECTED_NAME_TEXT)
             return ()
         found: dict[str, None] = {}
         while True:
             word, place = self._next()
             if not _is_name(word):
-                self._fault(word, place, RESOURCE)
+                self._fault(word, place, EXPECTED_NAME_TEXT)
                 self._skip_parenthesis()
                 return tuple(found)
             found |= dict.fromkeys(self._name(word, place))
@@ -108,17 +110,17 @@ class _Reader:
         name = word[1:-1].strip()
         if word.endswith("]") and name:
             return (name,)
-        self._fault(word, place, RESOURCE)
+        self._fault(word, place, EXPECTED_NAME_TEXT)
         if not word.endswith("]"):
             self.at = len(self.tokens)
         return ()
 
     def _fault(self, word: str, place: int, expected: str) -> None:
-        found = quoted(word) if word else "the end"
+        found = quote_name(word) if word else "the end"
         self.problems.append(error("dependency_form", where="depends_on", found=found, place=place, expected=expected))
 
 
-def format_dependency(expression: Expression, name_of: Callable[[str], str] = str) -> str:
+def format_dependency(expression: DependencyExpression, name_of: Callable[[str], str] = str) -> str:
     """Format an expression in the syntax that users write."""
     parts = []
     for part in expression:
@@ -127,12 +129,12 @@ def format_dependency(expression: Expression, name_of: Callable[[str], str] = st
     return " and ".join(parts)
 
 
-def providers(expression: Expression) -> tuple[str, ...]:
+def referenced_resources(expression: DependencyExpression) -> tuple[str, ...]:
     """Return the distinct resources that a dependency expression names, in order."""
     return tuple(dict.fromkeys(entry for part in expression for entry in part))
 
 
-def alternatives(dependencies: Mapping[str, Expression]) -> set[str]:
+def optional_dependencies(dependencies: Mapping[str, DependencyExpression]) -> set[str]:
     """Return the resources that are needed only as alternatives in "or" dependencies, directly or transitively."""
     needed_by: dict[str, set[str]] = {}
     for resource, expression in dependencies.items():

@@ -12,14 +12,14 @@ from typing import Final
 from quorate.model.base import Value, decode
 from quorate.model.records import StoreSnapshot
 
-MAX_KEYS: Final = 100
+MAX_KEYS_PER_GROUP: Final = 100
 MAX_VALUE_BYTES: Final = 16_384
-MAX_GROUP_BYTES: Final = 65_536
+MAX_GROUP_DATA_BYTES: Final = 65_536
 """Maximum total size of one group's names and values."""
-MAX_ATTRIBUTES: Final = 500
+MAX_NODE_ATTRIBUTES: Final = 500
 MAX_ATTRIBUTE_BYTES: Final = 1_000
 """Maximum size of a node attribute's name, and of its value."""
-REMEMBERED_WRITES: Final = 16
+MAX_IDEMPOTENCY_KEYS: Final = 16
 
 
 class StoredValue(Value, frozen=True, kw_only=True):

@@ -13,7 +13,7 @@ from typing import Final, Literal
 
 from quorate.model.base import LocalValue, Value
 
-COMMAND_PREFIX: Final = "command:"
+COMMAND_CHECK_PREFIX: Final = "command:"
 
 _ADDRESS: Final = re.compile(
     r"(?P<scheme>https?|tcp)://(?P<host>\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9.-]{1,253})(?::(?P<port>[0-9]{1,5}))?(?P<path>/[!-~]*)?"
@@ -43,11 +43,11 @@ class CommandCheck(LocalValue):
 HealthCheck = HttpCheck | TcpCheck | CommandCheck
 
 
-class CheckResult(Value, frozen=True, kw_only=True):
+class HealthCheckResult(Value, frozen=True, kw_only=True):
     """The latest result of an online resource's user-defined health check."""
 
     check_id: str
-    """Identifies the settings of the check to which this result belongs (`probation.check_id_of`)."""
+    """Identifies the settings of the check to which this result belongs (`probation.health_check_digest`)."""
     state: Literal["passing", "failing", "failed"]
     """*failing*: the check has not passed yet, but time or attempts remain. *failed*: none remain."""
     problem: str = ""
@@ -61,9 +61,9 @@ def parse_health_check(text: str) -> HealthCheck | None:
 
     Valid forms are `http://ADDRESS:PORT/PATH`, `https://…`, `tcp://ADDRESS:PORT` and `command:/PATH ARGUMENTS`.
     """
-    if text.startswith(COMMAND_PREFIX):
+    if text.startswith(COMMAND_CHECK_PREFIX):
         try:
-            arguments = shlex.split(text.removeprefix(COMMAND_PREFIX))
+            arguments = shlex.split(text.removeprefix(COMMAND_CHECK_PREFIX))
         except ValueError:
             return None
         return CommandCheck(tuple(arguments)) if arguments and arguments[0].startswith("/") else None

@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-MAX_RUNS: Final = 50
+MAX_STORED_RUNS: Final = 50
 """The number of runs that are kept for each job."""
 
 RunCause = Literal["scheduled", "late", "repeated"]
@@ -43,6 +43,6 @@ class JobRuns(Value, frozen=True, kw_only=True):
     runs: tuple[JobRun, ...] = ()
 
 
-def key_of(resource: str) -> str:
+def job_runs_key(resource: str) -> str:
     """Return the key under which the run history of a scheduled job resource is stored."""
     return f"job-runs/{resource}"

@@ -9,35 +9,39 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final, TypeVar
 
-AT: Final = "@"
+OVERRIDE_SEPARATOR: Final = "@"
 V = TypeVar("V")
 
 
-def property_of(key: str) -> str:
+def override_property_name(key: str) -> str:
     """Return the property name in a per-node override key: `network` for both `network@n2` and `network`."""
-    return key.partition(AT)[0]
+    return key.partition(OVERRIDE_SEPARATOR)[0]
 
 
-def node_of(key: str) -> str:
+def override_node(key: str) -> str:
     """Return the node in a per-node override key: `n2` for `network@n2`, and "" for `network`."""
-    return key.partition(AT)[2]
+    return key.partition(OVERRIDE_SEPARATOR)[2]
 
 
-def general_values(values: Mapping[str, V]) -> dict[str, V]:
+def without_overrides(values: Mapping[str, V]) -> dict[str, V]:
     """Return a resource's property values without the per-node overrides."""
-    return {key: value for key, value in values.items() if AT not in key}
+    return {key: value for key, value in values.items() if OVERRIDE_SEPARATOR not in key}
 
 
-def values_on(values: Mapping[str, V], node: str) -> dict[str, V]:
+def effective_values(values: Mapping[str, V], node: str) -> dict[str, V]:
     """Return a resource's effective property values on one node, with that node's overrides applied."""
-    own = {property_of(key): value for key, value in values.items() if AT in key and node_of(key) == node}
-    return general_values(values) | own
+    own = {
+        override_property_name(key): value
+        for key, value in values.items()
+        if OVERRIDE_SEPARATOR in key and override_node(key) == node
+    }
+    return without_overrides(values) | own
 
 
-def translate_nodes(values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
+def map_override_nodes(values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
     """Map the node in each `property@node` key through `translate`. Drop the overrides for which it returns None."""
-    translated = general_values(values)
+    translated = without_overrides(values)
     for key, value in values.items():
-        if AT in key and (node := translate(node_of(key))) is not None:
-            translated[f"{property_of(key)}{AT}{node}"] = value
+        if OVERRIDE_SEPARATOR in key and (node := translate(override_node(key))) is not None:
+            translated[f"{override_property_name(key)}{OVERRIDE_SEPARATOR}{node}"] = value
     return translated

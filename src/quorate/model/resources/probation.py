@@ -12,12 +12,12 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import Value, encode
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.node_values import general_values
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.node_values import without_overrides
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 
-DIGESTS_KEPT: Final = 4
+MAX_KNOWN_GOOD_DIGESTS: Final = 4
 """How many known-good configuration digests are kept per resource, so that a reverted change needs no new probation."""
 
 
@@ -29,18 +29,18 @@ class _DigestInput(Value, frozen=True, kw_only=True):
     unchanged."""
 
 
-def digest_of(spec: ResourceSpec) -> str:
+def settings_digest(spec: ResourceSpec) -> str:
     """Return a digest of the settings that determine whether a resource can work: its type, properties and secrets.
 
     If there are per-node overrides, a second digest that includes them follows after a colon.
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
-    general = general_values(spec.properties)
+    general = without_overrides(spec.properties)
     digest = _digest(encode(_DigestInput(type=spec.type, properties=tuple(sorted(general.items())), secrets=secrets)))
     return digest if general == spec.properties else f"{digest}:{_digest(encode(sorted(spec.properties.items())))}"
 
 
-def is_proven(digest: str, proven: Iterable[str]) -> bool:
+def has_passed_probation(digest: str, proven: Iterable[str]) -> bool:
     """Return True if a resource's settings `digest` is among the known-good ones in `proven`.
 
     Per-node overrides are ignored: a wrong one affects only one node, so it must not prevent a failover.
@@ -48,15 +48,15 @@ def is_proven(digest: str, proven: Iterable[str]) -> bool:
     return any(one.partition(":")[0] == digest.partition(":")[0] for one in proven)
 
 
-def check_id_of(spec: ResourceSpec) -> str:
+def health_check_digest(spec: ResourceSpec) -> str:
     """Return the digest of the settings that decide if the resource's health check can pass; empty without a check."""
     settings = (spec.health_check, spec.health_check_user, str(spec.health_check_timeout_ms))
     return _digest("\0".join(settings).encode()) if spec.health_check else ""
 
 
-def group_digest_of(digests: Mapping[str, str]) -> str:
+def combined_digest(digests: Mapping[str, str]) -> str:
     """Combine the settings digests of several resources, keyed by resource id, into one digest."""
-    return _digest(encode(sorted((stored_id(resource), digest) for resource, digest in digests.items())))
+    return _digest(encode(sorted((strip_instance_suffix(resource), digest) for resource, digest in digests.items())))
 
 
 def _digest(content: bytes) -> str:

@@ -11,12 +11,12 @@ from collections.abc import Callable, Sized
 from typing import Final, assert_never
 
 from quorate.model.base import Value, replace
-from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, error, quote_name
 from quorate.model.resources.health_check import parse_health_check
 from quorate.model.resources.path_use import PathUse
-from quorate.model.text.amounts import example_of, format_amount, parse_amount
+from quorate.model.text.amounts import example_values_for_unit, format_amount, parse_amount
 
-MAX_FORM_CHARACTERS: Final = 32_768
+MAX_PARSED_VALUE_LENGTH: Final = 32_768
 """Maximum length of a value that is parsed. Environments are exempt: they are not parsed, and can hold certificates."""
 
 _WORD: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
@@ -35,7 +35,7 @@ _SHELL_COMMANDS: Final = frozenset({"cd", "exec", "export", "set", "source", "ul
 _SHELL_WORD: Final = re.compile(r"&&?|\|\|?|[0-9]?>>?&?[^\s'\"]*|<[^\s'\"]*|[^\s'\"]*;")
 """Matches an unquoted word with which a shell joins commands or redirects their input or output."""
 
-Address = ipaddress.IPv4Address | ipaddress.IPv6Address
+AnyIpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 PropertyValue = None | bool | int | float | str | list[str | int | float | bool]
 
 
@@ -88,7 +88,7 @@ PATH_FORMS: Final = frozenset(
 """The property formats whose values are or contain paths."""
 
 
-class TakesEffect(enum.Enum):
+class ApplyTime(enum.Enum):
     """When a changed property takes effect: immediately, or when the resource is next started."""
 
     AT_ONCE = "at_once"
@@ -118,7 +118,7 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     """Who uses the path in the value, and how. A type is refused if a path or a command does not declare this."""
     reference_alias: str = ""
     read_only: bool = False
-    takes_effect: TakesEffect = TakesEffect.NEXT_ONLINE
+    takes_effect: ApplyTime = ApplyTime.NEXT_ONLINE
     secret: bool = False
     """If true, the value is stored encrypted and never shown. The resource type reads it only with `Context.secret`."""
     may_be_secret: bool = False
@@ -145,11 +145,11 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     """Numbers that users write and read as keywords, such as `never`."""
 
 
-def parse_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
+def parse_property_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
     """Parse a string such as `5s`, `2GiB` or `never` into a number. Return any other value unchanged."""
     if not isinstance(value, str) or definition.kind not in {PropertyKind.INTEGER, PropertyKind.NUMBER}:
         return value
-    if len(value) > MAX_FORM_CHARACTERS:
+    if len(value) > MAX_PARSED_VALUE_LENGTH:
         return value
     words = re.findall(r"[a-z]+|[0-9]", value.casefold())
     for number, name in definition.named_numbers:
@@ -159,7 +159,7 @@ def parse_value(definition: PropertyDefinition, value: PropertyValue) -> Propert
     return value if amount is None else amount
 
 
-def with_unit(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
+def format_property_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
     """Format a number as its keyword, or with a suitable unit. Return any other value unchanged."""
     if isinstance(value, bool) or not isinstance(value, int | float):
         return value
@@ -167,22 +167,22 @@ def with_unit(definition: PropertyDefinition, value: PropertyValue) -> PropertyV
     return next(named, "") or format_amount(value, definition.unit)
 
 
-def check_value(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
+def check_property_value(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
     """Validate a property value other than None, and return all problems. `place` is its dotted path for messages."""
     name, kind = definition.name, _KIND_WORDS[definition.kind]
     if definition.secret:  # a precise error message would reveal the value
-        if not check_value(replace(definition, secret=False), value, place):
+        if not check_property_value(replace(definition, secret=False), value, place):
             return []
         return [error("secret_property_form", where=place, property=name, kind=kind, words=definition.words)]
     named = dict(definition.named_numbers)
     is_enumeration = len(named) == (definition.maximum or 0) - (definition.minimum or 0) + 1 > 1
     if is_enumeration and not _is_of_kind(definition.kind, value):
-        choices = ", ".join(map(quoted, named.values()))
+        choices = ", ".join(map(quote_name, named.values()))
         return [error("property_choice", where=place, property=name, value=repr(value), choices=choices)]
     if not _is_of_kind(definition.kind, value):
-        if example := example_of(definition.unit):
+        if example := example_values_for_unit(definition.unit):
             kind = f"{kind} of {definition.unit}, or an amount such as {example}"
-        kind += "".join(f", or {quoted(word)}" for _, word in definition.named_numbers)
+        kind += "".join(f", or {quote_name(word)}" for _, word in definition.named_numbers)
         return [error("property_kind", where=place, property=name, kind=kind, value=repr(value))]
     problems: list[Problem] = []
     if isinstance(value, int | float) and not isinstance(value, bool):
@@ -197,9 +197,9 @@ def check_value(definition: PropertyDefinition, value: PropertyValue, place: str
     return problems + _form_problems(definition, value, place)
 
 
-def too_many_given(given: Sized, known: int, owner: str, where: str) -> Problem | None:
+def check_property_count(given: Sized, known: int, owner: str, where: str) -> Problem | None:
     """Return an error if a request has far more properties than the object, so that validation would be slow."""
-    if len(given) <= known + MAX_PROBLEMS:
+    if len(given) <= known + MAX_REPORTED_PROBLEMS:
         return None
     return error("too_many_properties", where=where, given=len(given), owner=owner, known=known)
 
@@ -261,17 +261,17 @@ def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: 
         return [error("property_zero_byte", where=place, property=name)]
     if form is PropertyForm.ANY or value in ("", []):
         return []
-    if form is not PropertyForm.ENVIRONMENT and sum(map(len, texts)) + len(texts) - 1 > MAX_FORM_CHARACTERS:
-        return [error("property_too_long", where=place, property=name, most=MAX_FORM_CHARACTERS)]
+    if form is not PropertyForm.ENVIRONMENT and sum(map(len, texts)) + len(texts) - 1 > MAX_PARSED_VALUE_LENGTH:
+        return [error("property_too_long", where=place, property=name, most=MAX_PARSED_VALUE_LENGTH)]
     wrong = [text for text in texts if not _has_form(form, text)]
     if wrong:
-        return [error("property_form", where=place, property=name, value=quoted(wrong[0]), form=_FORM_WORDS[form])]
+        return [error("property_form", where=place, property=name, value=quote_name(wrong[0]), form=_FORM_WORDS[form])]
     given = (text.partition("=")[0].strip() for text in texts)
     if reserved := [one for one in given if one.casefold().replace("-", "_") in definition.reserved_names]:
         return [error("property_name_reserved", where=place, property=name, names=", ".join(reserved))]
     if form is PropertyForm.COMMAND_LINE:
-        words = [word for text in texts if (word := _shell_word(text))]
-        return [error("command_needs_shell", where=place, property=name, word=quoted(word)) for word in words]
+        words = [word for text in texts if (word := _first_shell_syntax(text))]
+        return [error("command_needs_shell", where=place, property=name, word=quote_name(word)) for word in words]
     if form is PropertyForm.QUANTITY:
         names = Counter(text.partition("=")[0].strip() for text in texts)
         twice = ", ".join(quantity for quantity, times in names.items() if times > 1)
@@ -323,7 +323,7 @@ def _has_form(form: PropertyForm, text: str) -> bool:  # noqa: C901 - one flat c
             assert_never(unreachable)
 
 
-def _shell_word(text: str) -> str:
+def _first_shell_syntax(text: str) -> str:
     lexer = shlex.shlex(text, posix=False)  # keeps the quotes, so that quoted words can be recognised
     lexer.whitespace_split, lexer.commenters = True, ""
     try:
@@ -357,7 +357,7 @@ def _is_network(text: str) -> bool:
     return "%" not in text
 
 
-def _is_host_address(text: str, read: Callable[[str], Address]) -> bool:
+def _is_host_address(text: str, read: Callable[[str], AnyIpAddress]) -> bool:
     try:
         address = read(text)
     except ValueError:

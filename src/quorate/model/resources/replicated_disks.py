@@ -6,19 +6,19 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-REPLICATED_DISK: Final = "replicated_disk"
+REPLICATED_DISK_TYPE: Final = "replicated_disk"
 """The name of the resource type."""
-FIRST_PORT: Final = 7788
+DRBD_BASE_PORT: Final = 7788
 
 
-def device_of(minor: object) -> str:
+def drbd_device_path(minor: object) -> str:
     """Return the path of the DRBD device with this minor number. None means minor 0."""
     return f"/dev/drbd{minor or 0}"
 
 
-def port_of(properties: Mapping[str, object]) -> int:
+def drbd_port(properties: Mapping[str, object]) -> int:
     """Return the TCP port of a DRBD resource: its `port` property, or by default 7788 plus its minor number."""
-    return int(str(properties.get("port") or 0)) or FIRST_PORT + int(str(properties.get("minor") or 0))
+    return int(str(properties.get("port") or 0)) or DRBD_BASE_PORT + int(str(properties.get("minor") or 0))
 
 
 def is_replicated_device(path: str) -> bool:

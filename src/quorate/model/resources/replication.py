@@ -10,14 +10,14 @@ from typing import Final, Literal
 from quorate.model.base import Value
 from quorate.model.text.amounts import format_size
 
-Position = tuple[int, ...]
+ReplicationPosition = tuple[int, ...]
 """The position of the newest change on a replica's disk, such as (3, 67199776). Greater is newer; () is no change.
 
 The first number is the generation, which increases with every new primary. So changes that a deposed primary wrote
 never outrank those of its successor. The other numbers depend on the resource type."""
 
 
-AGENT_TYPES: Final = "ocf-replicated:"
+REPLICATED_OCF_TYPE_PREFIX: Final = "ocf-replicated:"
 """Name prefix of types whose replicas an OCF agent runs. The positions of these replicas are unknown."""
 
 
@@ -53,21 +53,21 @@ class CommitQuorum(Value, frozen=True, kw_only=True):
     copies: int = 0
 
 
-ALONE = CommitQuorum()
+PRIMARY_ONLY_QUORUM = CommitQuorum()
 
 
 class DurabilityRecord(Value, frozen=True, kw_only=True):
     """A stored guarantee that each acknowledged commit is on `primary`, and on enough standbys (`setting`)."""
 
     primary: int
-    setting: CommitQuorum = ALONE
+    setting: CommitQuorum = PRIMARY_ONLY_QUORUM
 
 
-class Adoption(Value, frozen=True, kw_only=True):
+class DataAdoption(Value, frozen=True, kw_only=True):
     """An administrator's decision that one node's data replaces that of all other replicas, as after a restore."""
 
     node: int
-    folder: str = ""
+    directory: str = ""
     """The directory that contains the data. Empty if it is already in the replica's location."""
 
 
@@ -82,7 +82,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     """The highest generation given to a primary."""
     incomplete: tuple[int, ...] = ()
     """Nodes whose replicas may be incomplete because they are being rebuilt. No durability record names them."""
-    adoption: Adoption | None = None
+    adoption: DataAdoption | None = None
     """The adoption that its node has not executed yet (`core.replication.adoption`)."""
     given_up: tuple[str, ...] = ()
     """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
@@ -157,8 +157,8 @@ class ReplicaDetails(Value, frozen=True, kw_only=True):
     """What is wrong with the backups, as this node sees them."""
 
 
-NO_DETAILS: Final = ReplicaDetails()
-DETAIL_TEXTS: Final = ("stall", "progress", "start_fault", "backup_problem")
+EMPTY_REPLICA_DETAILS: Final = ReplicaDetails()
+PROGRAM_OUTPUT_FIELDS: Final = ("stall", "progress", "start_fault", "backup_problem")
 """The fields of `ReplicaDetails` that can contain program output."""
 
 
@@ -170,8 +170,8 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
     """The replica accepts no change from a primary with a smaller assignment number. That is stored on its disk."""
     data: str = ""
     """The identity of the data that the replica has."""
-    position: Position = ()
-    highest: Position = ()
+    position: ReplicationPosition = ()
+    highest: ReplicationPosition = ()
     """The highest position that this replica has ever reported. If it is lower now, its disk was rolled back."""
     complete: bool = False
     """True if the replica has a full data set. False while it is being rebuilt."""
@@ -181,7 +181,7 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
     """False while the replica does not know its position, for example after a start."""
     problem: str = ""
     """A problem that has persisted for some seconds, such as a failing step. Empty if there is none."""
-    details: ReplicaDetails = NO_DETAILS
+    details: ReplicaDetails = EMPTY_REPLICA_DETAILS
     request: str = ""
     """ID of the last `ReplicaRequest` for which the replica has restarted, failed to restart, or begun a rebuild."""
     fits: bool = True

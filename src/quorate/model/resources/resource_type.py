@@ -1,6 +1,6 @@
 """The manifest of a resource type: its static metadata, like that of an OCF agent (behaviours 04 §9 and §13).
 
-`check_properties` validates properties against the manifest. `complete_properties` also adds the defaults, so that a
+`check_properties` validates properties against the manifest. `resolve_properties` also adds the defaults, so that a
 type never gets a missing value. Both accept a property's Quorate name (`command_line`) or its name in Windows Server
 Failover Clustering (`CommandLine`), ignoring case.
 """
@@ -13,17 +13,17 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import Value, replace
-from quorate.model.problems import Problem, Refused, error, has_errors, quoted, similar_name, warning
-from quorate.model.resources.node_values import AT, node_of, property_of
+from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, suggest_name, warning
+from quorate.model.resources.node_values import OVERRIDE_SEPARATOR, override_node, override_property_name
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import (
     PATH_FORMS,
     PropertyDefinition,
     PropertyForm,
     PropertyValue,
-    check_value,
-    parse_value,
-    too_many_given,
+    check_property_count,
+    check_property_value,
+    parse_property_value,
 )
 
 NEVER_MS: Final = 0xFFFFFFFF
@@ -33,15 +33,15 @@ MAX_NODES: Final = 64
 """The maximum cluster size. A request with values for more nodes is rejected without checking each value."""
 
 
-KERNEL_ENFORCED_KINDS: Final = frozenset({"process", "address", "unit"})
+KERNEL_ENFORCED_HANDLE_KINDS: Final = frozenset({"process", "address", "unit"})
 """The kinds of OS objects that the kernel removes within the stop timeout, even if no Quorate process works
 (decision 0021, design §2). For units it needs systemd or one Quorate process (decision 0162)."""
 
 
-DISK_KINDS: Final = frozenset({"file_system", "replicated_disk"})
+DISK_HANDLE_KINDS: Final = frozenset({"file_system", "replicated_disk"})
 """The kinds of storage objects that the sentinel releases, but for which the kernel guarantees no deadline."""
 
-HANDLE_KINDS: Final = KERNEL_ENFORCED_KINDS | DISK_KINDS | {"unknown"}
+HANDLE_KINDS: Final = KERNEL_ENFORCED_HANDLE_KINDS | DISK_HANDLE_KINDS | {"unknown"}
 """Everything that `Manifest.handle_kinds` can contain. *unknown* stands for all changes that only the type can undo."""
 
 
@@ -53,7 +53,7 @@ class ResourceClass(enum.IntEnum):
     NETWORK = 2
 
 
-class Characteristic(enum.Flag):
+class TypeCharacteristic(enum.Flag):
     """Capability flags of a resource type, numbered as in Windows Server Failover Clustering (behaviours 04 §13)."""
 
     NONE = 0
@@ -145,7 +145,7 @@ class Manifest(Value, frozen=True, kw_only=True):
     @property
     def required_proof(self) -> ProofLevel:
         """The weakest evidence that a lost node has stopped with which a resource may start elsewhere (design §4)."""
-        harmless = KERNEL_ENFORCED_KINDS | {
+        harmless = KERNEL_ENFORCED_HANDLE_KINDS | {
             "replicated_disk"
         }  # the old primary can acknowledge no write (decision 0267)
         return "lease" if harmless.issuperset(self.handle_kinds) else "watchdog"
@@ -158,7 +158,7 @@ class Manifest(Value, frozen=True, kw_only=True):
     @property
     def changes_more(self) -> bool:
         """True if the type changes its node in ways that only the type's code can undo, such as adding routes."""
-        return not (KERNEL_ENFORCED_KINDS | DISK_KINDS).issuperset(self.handle_kinds)
+        return not (KERNEL_ENFORCED_HANDLE_KINDS | DISK_HANDLE_KINDS).issuperset(self.handle_kinds)
 
     def allows_copies(self, properties: Mapping[str, PropertyValue]) -> bool:
         """Return True if a resource with these properties may be in a cloned group."""
@@ -167,9 +167,9 @@ class Manifest(Value, frozen=True, kw_only=True):
         fits = all(values.get(name) in choices and name not in differing for name, choices in self.copies_require)
         return self.can_have_copies and not self.is_replicated and fits
 
-    def has(self, characteristic: Characteristic) -> bool:
+    def has(self, characteristic: TypeCharacteristic) -> bool:
         """Return True if all the flags in `characteristic` are set for this resource type."""
-        return characteristic in Characteristic(self.characteristics)
+        return characteristic in TypeCharacteristic(self.characteristics)
 
     def with_secrets(self, names: Iterable[str]) -> Manifest:
         """Return a copy of the manifest with the named properties marked secret, where `may_be_secret` allows that."""
@@ -190,7 +190,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     def key_of(self, given_key: str) -> str:
         """Normalize the property name in a key: `Network@n2` becomes `network@n2`. An unknown name is unchanged."""
-        name, at, node = given_key.partition(AT)
+        name, at, node = given_key.partition(OVERRIDE_SEPARATOR)
         return f"{found.name}{at}{node}" if (found := self.find(name)) is not None else given_key
 
     def why_same_everywhere(self, definition: PropertyDefinition) -> str:
@@ -208,7 +208,7 @@ class Manifest(Value, frozen=True, kw_only=True):
         return ""
 
 
-class Violation(Value, frozen=True, kw_only=True):
+class PropertyRejection(Value, frozen=True, kw_only=True):
     """A resource type's rejection of property values that passed the manifest's generic validation."""
 
     reason: str
@@ -223,13 +223,15 @@ def parse_private_properties(manifest: Manifest, given: Mapping[str, PropertyVal
 
     An unparsable value is left unchanged, so that `check_properties` reports it.
     """
-    known = {name: definition for name in given if (definition := manifest.find(property_of(name))) is not None}
-    values = {**given, **{name: parse_value(definition, given[name]) for name, definition in known.items()}}
+    known = {
+        name: definition for name in given if (definition := manifest.find(override_property_name(name))) is not None
+    }
+    values = {**given, **{name: parse_property_value(definition, given[name]) for name, definition in known.items()}}
     for name, definition in known.items():
         value = given[name]
         found = re.fullmatch(r"(.+)/([0-9]{1,3})", str(value)) if definition.form is PropertyForm.IP_ADDRESS else None
-        if found and AT not in name and manifest.find("prefix_length"):
-            others = [given_value(manifest, given, other) for other in ("prefix_length", "subnet_mask")]
+        if found and OVERRIDE_SEPARATOR not in name and manifest.find("prefix_length"):
+            others = [lookup_property_value(manifest, given, other) for other in ("prefix_length", "subnet_mask")]
             if not any(others):  # the length replaces both
                 values |= {name: found[1], "prefix_length": int(found[2])}
                 values |= {"subnet_mask": None} if manifest.find("subnet_mask") else {}
@@ -249,24 +251,24 @@ def check_properties(
     built-in properties, which are also suggested for a misspelled name.
     """
     kind = manifest.name
-    nodes = min(len({node_of(key) for key in given}), MAX_NODES + 1)
-    if too_many := too_many_given(given, len(manifest.properties) * nodes, f"resource type {kind}", where):
+    nodes = min(len({override_node(key) for key in given}), MAX_NODES + 1)
+    if too_many := check_property_count(given, len(manifest.properties) * nodes, f"resource type {kind}", where):
         return (too_many,)
     problems: list[Problem] = []
     seen: set[str] = set()
     for given_name, value in given.items():
         place = f"{where}.{given_name}"
-        definition = manifest.find(property_of(given_name))
+        definition = manifest.find(override_property_name(given_name))
         if definition is None:
-            given_name = property_of(given_name)
+            given_name = override_property_name(given_name)
             known = [definition.name for definition in manifest.properties]
             problems.append(
                 error(
                     "type_property_unknown",
                     where=place,
-                    similar=similar_name(given_name, (*known, *(() if given_name in common else common))),
+                    similar=suggest_name(given_name, (*known, *(() if given_name in common else common))),
                     type=kind,
-                    property=quoted(given_name),
+                    property=quote_name(given_name),
                     known=", ".join(known) or "none",
                 )
             )
@@ -276,14 +278,18 @@ def check_properties(
         seen.add(key)
         if definition.read_only:
             problems.append(error("property_read_only", where=place, property=definition.name, words=definition.words))
-        elif AT in key and value is not None and (reason := manifest.why_same_everywhere(definition)):
+        elif OVERRIDE_SEPARATOR in key and value is not None and (reason := manifest.why_same_everywhere(definition)):
             problems.append(error("property_must_not_differ", where=place, property=definition.name, reason=reason))
-        elif AT in key and value in ("", []) and definition.required:
+        elif OVERRIDE_SEPARATOR in key and value in ("", []) and definition.required:
             problems.append(error("node_value_empty", where=place, property=definition.name))
         elif value is not None:
-            problems.extend(check_value(definition, value, place))
+            problems.extend(check_property_value(definition, value, place))
     for definition in manifest.properties:
-        missing = definition.name not in encrypted and given_value(manifest, given, definition.name) in (None, "", [])
+        missing = definition.name not in encrypted and lookup_property_value(manifest, given, definition.name) in (
+            None,
+            "",
+            [],
+        )
         if not _is_used(manifest, definition, given):
             problems += _unused_problems(manifest, definition, {**dict.fromkeys(encrypted, "set"), **given}, where)
         elif definition.required and missing:
@@ -298,7 +304,10 @@ def check_properties(
                 )
             )
     for names in manifest.one_of:
-        if all(name not in encrypted and given_value(manifest, given, name) in (None, "", 0, []) for name in names):
+        if all(
+            name not in encrypted and lookup_property_value(manifest, given, name) in (None, "", 0, [])
+            for name in names
+        ):
             definitions = ((name, manifest.find(name)) for name in names)
             alternatives = " or ".join(_example(one) if one and one.secret else name for name, one in definitions)
             problems.append(
@@ -310,7 +319,7 @@ def check_properties(
 def _is_used(manifest: Manifest, definition: PropertyDefinition, given: Mapping[str, PropertyValue]) -> bool:
     if definition.only_with is None or (other := manifest.find(definition.only_with[0])) is None:
         return True
-    return (given_value(manifest, given, other.name) or other.default) in definition.only_with[1]
+    return (lookup_property_value(manifest, given, other.name) or other.default) in definition.only_with[1]
 
 
 def _unused_problems(
@@ -321,7 +330,7 @@ def _unused_problems(
     return [
         error("property_not_used", where=f"{where}.{key}", property=definition.name, needs=needs)
         for key, value in given.items()
-        if manifest.find(property_of(key)) is definition and value not in (None, "", [], definition.default)
+        if manifest.find(override_property_name(key)) is definition and value not in (None, "", [], definition.default)
     ]
 
 
@@ -331,7 +340,7 @@ def _example(definition: PropertyDefinition) -> str:
     return definition.example or f"{definition.name}=VALUE"
 
 
-def given_value(manifest: Manifest, given: Mapping[str, PropertyValue], name: str) -> PropertyValue:
+def lookup_property_value(manifest: Manifest, given: Mapping[str, PropertyValue], name: str) -> PropertyValue:
     """Return the value in `given` for the property `name`, under any of its aliases; None if it is absent."""
     for given_name, value in given.items():
         definition = manifest.find(given_name)
@@ -340,7 +349,7 @@ def given_value(manifest: Manifest, given: Mapping[str, PropertyValue], name: st
     return None
 
 
-def complete_properties(
+def resolve_properties(
     manifest: Manifest, given: Mapping[str, PropertyValue], encrypted: Collection[str] = ()
 ) -> dict[str, PropertyValue]:
     """Validate a resource's properties, and return them under their canonical names, with defaults filled in.
@@ -354,9 +363,11 @@ def complete_properties(
     for definition in manifest.properties:
         if definition.secret:
             continue
-        value = given_value(manifest, given, definition.name)
+        value = lookup_property_value(manifest, given, definition.name)
         complete[definition.name] = definition.default if value is None else value
-    own = {manifest.key_of(key): value for key, value in given.items() if AT in key and value is not None}
+    own = {
+        manifest.key_of(key): value for key, value in given.items() if OVERRIDE_SEPARATOR in key and value is not None
+    }
     return complete | own
 
 
@@ -383,7 +394,7 @@ def check_manifest(manifest: Manifest) -> tuple[Problem, ...]:
         if definition.required and definition.default is not None:
             problems.append(error("default_useless", where=place, property=definition.name))
         if definition.default is not None:
-            problems.extend(check_value(definition, definition.default, place))
+            problems.extend(check_property_value(definition, definition.default, place))
         if definition.path_use is None and (definition.form in PATH_FORMS or definition.holds_data):
             problems.append(error("path_use_missing", where=place, property=definition.name))
         if not definition.words:

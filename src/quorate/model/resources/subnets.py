@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 
 
-def reserved_as(address: str, subnet: str) -> str:
+def describe_reserved_address(address: str, subnet: str) -> str:
     """Describe an address if it is its subnet's network or broadcast address; otherwise return "".
 
     `subnet` is any address in the subnet, with a prefix length or mask. Invalid input also gives "".

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.model.base import Value
 
 
-class TypesStatus(Value, frozen=True, kw_only=True):
+class ResourceTypesStatus(Value, frozen=True, kw_only=True):
     """A node's report of which resource types it cannot use, and which versions of custom types it has."""
 
     unusable: dict[str, str] = {}

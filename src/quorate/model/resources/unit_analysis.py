@@ -16,17 +16,17 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.resources.units import SUFFIX, TYPE_PREFIX
+from quorate.model.resources.units import SERVICE_UNIT_SUFFIX, SYSTEMD_TYPE_PREFIX
 from quorate.model.text.formatting import join_names
 
-Settings = Mapping[str, str]
+UnitProperties = Mapping[str, str]
 """The `systemctl show` properties of one unit. Multiple commands in one property are on separate lines."""
 
 _REQUIRED: Final = ("Requires", "BindsTo")
 _PULLED: Final = (*_REQUIRED, "Wants", "Upholds")
 _TIED: Final = ("ConsistsOf", "BoundBy", "PropagatesStopTo")
 _COMMANDS: Final = ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecStop", "ExecStopPost")
-PROPERTIES: Final = (
+ANALYZED_UNIT_PROPERTIES: Final = (
     *("Id", "LoadState", "Type", "RemainAfterExit", "PAMName", "TriggeredBy", "UnitFileState", "After"),
     *("FragmentPath", "What", "Where", "WantedBy", "RequiredBy"),
     *_PULLED,
@@ -73,13 +73,13 @@ class UnitAnalysis(LocalValue, kw_only=True):
     """The members that are enabled. They would start at boot, so they must start with the unit."""
 
 
-def related_units(settings: Settings) -> frozenset[str]:
+def related_units(settings: UnitProperties) -> frozenset[str]:
     """Return the companion, trigger and mount units of a systemd unit, whose properties `analyze_unit` also needs."""
     mounts = {name for name in _names(settings, *_REQUIRED) if name.endswith(".mount")} - {"-.mount"}
-    return frozenset(_parts(settings) | _names(settings, "TriggeredBy") | mounts)
+    return frozenset(_companion_units(settings) | _names(settings, "TriggeredBy") | mounts)
 
 
-def analyze_unit(unit: str, known: Mapping[str, Settings]) -> UnitAnalysis:
+def analyze_unit(unit: str, known: Mapping[str, UnitProperties]) -> UnitAnalysis:
     """Determine whether a systemd unit can be a cluster resource, and how it must be stopped.
 
     `known` has the properties of the unit and, transitively, of its related units.
@@ -89,7 +89,7 @@ def analyze_unit(unit: str, known: Mapping[str, Settings]) -> UnitAnalysis:
         return UnitAnalysis(fault=f"is masked; to use it, run: systemctl unmask {unit}")
     if own["LoadState"] != "loaded":
         return UnitAnalysis(fault=f"cannot be loaded ({own['LoadState']}); see: systemctl status {unit}")
-    services = _with_parts(unit, known)
+    services = _with_companions(unit, known)
     triggers = sorted({name for one in services for name in _names(known[one], "TriggeredBy")})
     parts = sorted(set(services) - {unit, *triggers})
     later = [part for part in parts if unit in _names(known[part], "After")]
@@ -97,7 +97,7 @@ def analyze_unit(unit: str, known: Mapping[str, Settings]) -> UnitAnalysis:
     mounted = next((mount for mount in mounts if _is_mounted_on_demand(mount) and mount["Id"] not in parts), None)
     return UnitAnalysis(
         refusal=_refusal(unit, own) or (_mount_refusal(mounted) if mounted is not None else ""),
-        needs_stop=_need_of_stop(own, parts),
+        needs_stop=_clean_stop_reason(own, parts),
         members=(*triggers, *later, unit, *(part for part in parts if part not in later)),
         triggers=tuple(
             name for name in (*triggers, *parts) if known[name].get("UnitFileState", "").startswith("enabled")
@@ -105,11 +105,13 @@ def analyze_unit(unit: str, known: Mapping[str, Settings]) -> UnitAnalysis:
     )
 
 
-def _refusal(unit: str, own: Settings) -> str:
+def _refusal(unit: str, own: UnitProperties) -> str:
     if own["Id"] != unit:  # two resources could run the same unit under two names
         return f"is another name of {own['Id']}; use the type {_type_of(own['Id'])}"
     if own["Type"] == "oneshot" and _programs(own, *_COMMANDS) <= _NOTHING:
-        others = sorted(name for name in _names(own, *_TIED) or _names(own, *_PULLED) if name.endswith(SUFFIX))
+        others = sorted(
+            name for name in _names(own, *_TIED) or _names(own, *_PULLED) if name.endswith(SERVICE_UNIT_SUFFIX)
+        )
         types = [_type_of(name) for name in others] or [f"the unit with the program, such as {_type_of(unit)}@NAME"]
         each = "one resource for each of " if len(types) > 1 else ""
         return f"runs no program, and only starts other units; use {each}{join_names(types)}"
@@ -120,21 +122,21 @@ def _refusal(unit: str, own: Settings) -> str:
     return ""
 
 
-def _is_mounted_on_demand(mount: Settings) -> bool:
+def _is_mounted_on_demand(mount: UnitProperties) -> bool:
     """Return True if systemd mounts this disk or share for the units that need it, and not at every boot."""
     source = mount.get("What", "")
     has_data = source.startswith("/") or ":" in source
     return has_data and bool(mount.get("FragmentPath")) and not _names(mount, "WantedBy", "RequiredBy") & _AT_BOOT
 
 
-def _mount_refusal(mount: Settings) -> str:
+def _mount_refusal(mount: UnitProperties) -> str:
     return (
         f"lets systemd mount {mount['Where']}, which would stay mounted after a move; remove this mount from "
         "/etc/fstab or from the units, and let a File System resource mount it"
     )
 
 
-def _need_of_stop(own: Settings, parts: list[str]) -> str:
+def _clean_stop_reason(own: UnitProperties, parts: list[str]) -> str:
     programs = _programs(own, *_COMMANDS)
     if starters := sorted(programs & _STARTERS) or sorted(_names(own, *_PULLED) & _ENGINES):
         return f"uses {join_names(starters)}, so its programs can run outside of the unit"
@@ -150,27 +152,27 @@ def _need_of_stop(own: Settings, parts: list[str]) -> str:
     return "opens a login session, which is outside of the unit" if own.get("PAMName") else ""
 
 
-def _parts(settings: Settings) -> set[str]:
+def _companion_units(settings: UnitProperties) -> set[str]:
     """Return the units that stop together with a unit, excluding plain dependencies such as rpcbind."""
     return _names(settings, "ConsistsOf") | (_names(settings, *_PULLED) & _names(settings, *_TIED))
 
 
-def _with_parts(unit: str, known: Mapping[str, Settings]) -> list[str]:
+def _with_companions(unit: str, known: Mapping[str, UnitProperties]) -> list[str]:
     found = [unit]
     for one in found:
-        found += sorted(_parts(known[one]).difference(found))
+        found += sorted(_companion_units(known[one]).difference(found))
     return found
 
 
-def _names(settings: Settings, *properties: str) -> set[str]:
+def _names(settings: UnitProperties, *properties: str) -> set[str]:
     # systemctl puts a name with a backslash in quotation marks, and doubles the backslash.
     words = (word for one in properties for word in settings.get(one, "").split())
     return {word[1:-1].replace("\\\\", "\\") if word.startswith('"') else word for word in words}
 
 
-def _programs(settings: Settings, *properties: str) -> set[str]:
+def _programs(settings: UnitProperties, *properties: str) -> set[str]:
     return {word.rpartition("/")[2] for one in properties for word in _PROGRAM.findall(settings.get(one, ""))}
 
 
 def _type_of(unit: str) -> str:
-    return f"{TYPE_PREFIX}{unit.removesuffix(SUFFIX)}"
+    return f"{SYSTEMD_TYPE_PREFIX}{unit.removesuffix(SERVICE_UNIT_SUFFIX)}"

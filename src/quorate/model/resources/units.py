@@ -11,8 +11,8 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-TYPE_PREFIX: Final = "systemd:"
-SUFFIX: Final = ".service"
+SYSTEMD_TYPE_PREFIX: Final = "systemd:"
+SERVICE_UNIT_SUFFIX: Final = ".service"
 
 _NEEDED: Final = ("quorate", "dbus", "dbus-broker", "init", "networking", "NetworkManager", "nftables", "polkit")
 _NEEDED_PREFIXES: Final = ("systemd-", "user@", "user-runtime-dir@", "getty@", "ifup@", "dbus-org.")
@@ -38,13 +38,13 @@ class UnitsStatus(Value, frozen=True, kw_only=True):
     """Why killing a unit's processes does not stop it, in the same form. Its group then requires a watchdog."""
 
 
-def is_needed_by_machine(unit: str) -> bool:
+def is_essential_unit(unit: str) -> bool:
     """Return True for a system unit that every machine needs, such as dbus, and that therefore cannot be a resource."""
-    name = unit.removesuffix(SUFFIX)
+    name = unit.removesuffix(SERVICE_UNIT_SUFFIX)
     return name in _NEEDED or name.startswith(_NEEDED_PREFIXES)
 
 
-def unit_of(type_name: str) -> str:
+def unit_name_of_type(type_name: str) -> str:
     """Return the systemd unit of a resource type, for example `nginx.service`. Return "" for any other type."""
-    name = type_name.removeprefix(TYPE_PREFIX)
-    return "" if name == type_name else f"{name.removesuffix(SUFFIX)}{SUFFIX}"
+    name = type_name.removeprefix(SYSTEMD_TYPE_PREFIX)
+    return "" if name == type_name else f"{name.removesuffix(SERVICE_UNIT_SUFFIX)}{SERVICE_UNIT_SUFFIX}"

@@ -6,7 +6,7 @@ from typing import Final
 
 from quorate.model.base import Value
 
-MACHINE_TYPE: Final = "virtual_machine"
+VIRTUAL_MACHINE_TYPE: Final = "virtual_machine"
 
 
 class UnmanagedServer(Value, frozen=True, kw_only=True):
@@ -23,7 +23,7 @@ class UnmanagedServer(Value, frozen=True, kw_only=True):
     """True in maintenance, and while the resource is stopped."""
 
 
-class ServersStatus(Value, frozen=True, kw_only=True):
+class UnmanagedServersStatus(Value, frozen=True, kw_only=True):
     """A node's report of the servers that run on it outside the cluster's control, keyed by resource id."""
 
     incarnation: str = ""

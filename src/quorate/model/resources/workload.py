@@ -11,7 +11,7 @@ from typing import Final, Literal
 
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value
-from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.replication import AcceptableLoss, AcceptedLoss, ReplicaRequest
@@ -23,18 +23,18 @@ ResourceState = Literal[
 ]
 """The states of a resource, as resource types report them. *unable_to_stop* means that the resource could not be
 stopped, so parts of it can still run."""
-ShownResourceState = Literal["offline", "starting", "online", "stopping", "suspended", "failed", "unable_to_stop"]
-"""The resource states that users see (`shown_state`)."""
+DisplayResourceState = Literal["offline", "starting", "online", "stopping", "suspended", "failed", "unable_to_stop"]
+"""The resource states that users see (`display_state`)."""
 STOPPED_STATES: Final[frozenset[ResourceState]] = frozenset({"offline", "failed", "cannot_here", "cannot_anywhere"})
 """The states in which nothing of a resource runs."""
 FAILED_STATES: Final[frozenset[ResourceState]] = frozenset({"failed", "cannot_here", "cannot_anywhere"})
 """The states in which nothing runs because of a failure. The restart policy decides what happens next."""
-CHANGING_STATES: Final[frozenset[ResourceState]] = frozenset({"starting", "stopping"})
+TRANSITIONAL_STATES: Final[frozenset[ResourceState]] = frozenset({"starting", "stopping"})
 StopFailureAction = Literal["hold", "end", "fence"]
 AlreadyRunningAction = Literal["adopt", "restart", "fail"]
 EmbeddedFailureAction = Literal["none", "log", "recover"]
 GroupState = Literal["online", "offline", "on_hold", "starting", "stopping", "partly_online", "suspended", "failed"]
-Phase = Literal["run", "stop", "hold", "choose"]
+AssignmentPhase = Literal["run", "stop", "hold", "choose"]
 """What the owner does with a group: *run* or *stop* it; *hold* it offline until an obstacle clears; or keep it
 offline while the replicas report their positions, to *choose* a primary."""
 SeparationLevel = Literal["node", "fault_domain", "site"]
@@ -106,13 +106,13 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     all its effects within the stop timeout (design §4)."""
     can_be_suspended: bool = False
     """True if the type allows that the resource is frozen while its node has no lease (design §4 rule 15)."""
-    can_have_copies: bool = False
+    can_be_cloned: bool = False
     """True if the type allows a resource with these properties in a cloned group."""
     tries_values: bool = False
     """True if the nodes validate new properties before they are stored."""
 
 
-class FailRequest(Value, frozen=True, kw_only=True):
+class FailResourceRequest(Value, frozen=True, kw_only=True):
     """A request to treat a resource as failed, or to restart it. It expires when the group is reassigned."""
 
     id: str
@@ -122,9 +122,9 @@ class FailRequest(Value, frozen=True, kw_only=True):
     """If true, the resource is stopped gracefully and restarted, which does not count as a failure."""
 
 
-CORE_GROUP: Final = "636f7265-0000-4000-8000-000000000001"
+CORE_GROUP_ID: Final = "636f7265-0000-4000-8000-000000000001"
 """The id of the core group, which holds the cluster's virtual IP and name. A cluster has at most one."""
-CORE_ADDRESS: Final = "636f7265-0000-4000-8000-000000000002"
+CORE_ADDRESS_RESOURCE_ID: Final = "636f7265-0000-4000-8000-000000000002"
 """The id of the resource for the cluster's virtual IP."""
 
 
@@ -160,7 +160,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     preferred_site: str = ""
     reads_from: str = ""
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
-    copies: int = 1
+    instances: int = 1
     """The number of instances: on how many nodes the group runs concurrently (`model.resources.clones`)."""
     needs_copy_of: tuple[str, ...] = ()
     """Names of the cloned groups that must have a working instance on the owner."""
@@ -184,12 +184,12 @@ class GroupSpec(Value, frozen=True, kw_only=True):
 
         It starts first, but delays no other (decision 0174).
         """
-        return self.id == CORE_GROUP
+        return self.id == CORE_GROUP_ID
 
     @property
     def is_cloned(self) -> bool:
         """Return True for a cloned group. Only its instances run, and the group itself has no owner."""
-        return self.copies > 1
+        return self.instances > 1
 
     @property
     def start_rank(self) -> tuple[bool, int, str]:
@@ -197,7 +197,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
         return not self.is_core, -self.priority, self.id
 
 
-class Move(Value, frozen=True, kw_only=True):
+class GroupMoveRequest(Value, frozen=True, kw_only=True):
     """A request to move a group. If `to` is 0, the cluster selects the best node."""
 
     id: str
@@ -245,11 +245,11 @@ class GroupIntent(Value, frozen=True, kw_only=True):
     """The desired states of single resources, by id. Any other resource has the desired state of the group."""
     stopped_on: tuple[int, ...] = ()
     """The nodes on which no instance of the group should run."""
-    move: Move | None = None
+    move: GroupMoveRequest | None = None
     clear_failures: int = 0
     """This number rises when an administrator brings the group online or moves it. Earlier failures are then not
     counted any more (behaviours 03 §7.3)."""
-    fail: dict[str, FailRequest] = {}
+    fail: dict[str, FailResourceRequest] = {}
     """The newest request to treat a resource as failed, by resource."""
     maintenance: Maintenance | None = None
     resource_maintenance: dict[str, ResourceMaintenance] = {}
@@ -286,7 +286,7 @@ class Assignment(Value, frozen=True, kw_only=True):
     """The incarnation of the owner for which the assignment is valid. After a restart, the node must wait for a new
     assignment."""
     number: int
-    phase: Phase = "run"
+    phase: AssignmentPhase = "run"
     to: int = 0
     """The node to which the group moves after it has stopped."""
     cause: str = ""
@@ -300,7 +300,7 @@ class Assignment(Value, frozen=True, kw_only=True):
     at_s: float = 0.0
     """The coordinator's Unix time of the assignment. Used for delays and display, never for leases."""
     drained_from: int = 0
-    former: int = 0
+    previous_owner: int = 0
     returns_to: int = 0
     """The node to which the group returns if it does not come online on `owner`, as the move requested."""
     no_failback_to: tuple[Reason, ...] = ()
@@ -335,7 +335,7 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     them."""
     maintained: bool = False
     """True if the resource is in maintenance, so that its failed health checks are ignored."""
-    check: CheckResult | None = None
+    check: HealthCheckResult | None = None
     """The result of the additional health check. None without a check, or before its first attempt finishes."""
     waits_for_network: bool = False
     """True while an address of the resource is missing, and is expected back (decision 0217)."""
@@ -345,7 +345,7 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """Changed properties that take effect only when the online resource is next started."""
 
 
-NO_FLAGS: Final = ResourceFlags()
+EMPTY_RESOURCE_FLAGS: Final = ResourceFlags()
 
 
 class ResourceStatus(Value, frozen=True, kw_only=True):
@@ -375,7 +375,7 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
     failed_at_s: float = 0.0
     fail_request: str = ""
     """ID of the last executed request to fail the resource."""
-    flags: ResourceFlags = NO_FLAGS
+    flags: ResourceFlags = EMPTY_RESOURCE_FLAGS
     proven_digests: tuple[str, ...] = ()
     """Digests of the type and private properties with which the resource was online on any node, the newest first
     (`model.resources.probation`)."""
@@ -436,7 +436,7 @@ class GroupStatus(Value, frozen=True, kw_only=True):
     value are not used."""
 
 
-def shown_state(state: ResourceState) -> ShownResourceState:
+def display_state(state: ResourceState) -> DisplayResourceState:
     """Map an internal resource state for display: `cannot_here` is offline, and `cannot_anywhere` is failed."""
     if state == "cannot_here":
         return "offline"
@@ -465,12 +465,12 @@ def should_be_online(spec: ResourceSpec, intent: GroupIntent) -> bool:
     return intent.own_states.get(spec.id, intent.persistent_state)
 
 
-def wants_online(intent: GroupIntent) -> bool:
+def is_desired_online(intent: GroupIntent) -> bool:
     """Return True if any resource of the group should be online."""
     return intent.persistent_state or any(intent.own_states.values())
 
 
-def is_as_desired(members: Iterable[ResourceSpec], intent: GroupIntent, status: GroupStatus) -> bool:
+def is_in_desired_state(members: Iterable[ResourceSpec], intent: GroupIntent, status: GroupStatus) -> bool:
     """Return True if every resource of a group is in its desired state.
 
     Non-critical resources that have failed permanently, and unused alternatives in "or" dependencies, are ignored.

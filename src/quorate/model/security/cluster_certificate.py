@@ -7,7 +7,7 @@ from typing import Final
 from quorate.model.base import Value
 from quorate.model.security.secret import Secret
 
-BINDING: Final = "cluster/certificate"
+CERTIFICATE_ASSOCIATED_DATA: Final = "cluster/certificate"
 """Associated data for encrypting the private key, so that it cannot be decrypted for another purpose."""
 
 
@@ -24,5 +24,5 @@ class ClusterCertificate(Value, frozen=True, kw_only=True):
     expires_s: float
     keys_number: int
     """The generation of the shared keys when the private key was created or imported. Nodes evicted later know it."""
-    from_site: bool = False
+    is_custom: bool = False
     """True if an administrator supplied the certificate, False if the cluster issued it."""

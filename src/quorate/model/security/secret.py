@@ -20,16 +20,16 @@ class Secret(Value, frozen=True, kw_only=True):
         return not self.sealed
 
 
-def resource_binding(resource: str, name: str) -> str:
+def resource_associated_data(resource: str, name: str) -> str:
     """Return the associated data that binds a ciphertext to this property of a resource."""
     return f"resource/{resource.partition('@')[0]}/{name}"  # all instances of a resource share its secrets
 
 
-def fence_binding(device: str, name: str) -> str:
+def fence_associated_data(device: str, name: str) -> str:
     """Return the associated data that binds a ciphertext to this parameter of a fence device."""
     return f"fence_device/{device.casefold()}/{name}"
 
 
-def alert_binding(receiver: str, name: str) -> str:
+def alert_associated_data(receiver: str, name: str) -> str:
     """Return the associated data that binds a ciphertext to this secret of an alert receiver."""
     return f"alert_receiver/{receiver.casefold()}/{name}"

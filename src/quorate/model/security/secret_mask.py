@@ -17,8 +17,8 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-MASK: Final = b"***"
-LONG_BYTES: Final = 4
+MASK_PLACEHOLDER: Final = b"***"
+MIN_SUBSTRING_MASK_BYTES: Final = 4
 """Minimum length of secrets that are masked wherever they occur.
 
 Shorter ones are masked only as whole words, and single characters never, because the gaps would reveal them."""
@@ -28,14 +28,14 @@ class SecretMask:
     """Replaces secrets with `***`, including their URL, JSON, shell and base64 encodings."""
 
     def __init__(self, parts: Iterable[str] = ()) -> None:
-        """Create a mask for the single-line secret strings in `parts`, as `secret_rule.secret_parts` returns them."""
+        """Create a mask for the single-line secret strings in `parts`, as `secret_rule.substrings_to_mask` returns them."""
         self.parts = tuple(dict.fromkeys(parts))
-        self._forms = sorted({form for part in self.parts for form in _forms(part) if len(form) > 1})
-        self._longest = max(map(len, self._forms), default=0)
+        self._encodings = sorted({form for part in self.parts for form in _encodings(part) if len(form) > 1})
+        self._longest = max(map(len, self._encodings), default=0)
 
     def mask(self, text: str) -> str:
         """Return the text with all secrets masked."""
-        if not self._forms or not text:
+        if not self._encodings or not text:
             return text
         return MaskedStream(self).feed(text.encode(errors="replace"), is_last=True).decode(errors="replace")
 
@@ -46,17 +46,17 @@ class SecretMask:
 
     def partial_match_length(self, data: bytes) -> int:
         """Return the length of the longest suffix of the data that could be a prefix of a secret."""
-        return _longest_prefix(data[max(data.rfind(b"\n") + 1, len(data) - self._longest) :], self._forms)
+        return _longest_prefix(data[max(data.rfind(b"\n") + 1, len(data) - self._longest) :], self._encodings)
 
-    def places(self, data: bytes) -> list[tuple[int, int]]:
+    def match_spans(self, data: bytes) -> list[tuple[int, int]]:
         """Return the sorted start and end offsets of all secrets in the data. They can overlap."""
         found = []
-        for form in self._forms:
+        for form in self._encodings:
             begin = data.find(form)
             while begin >= 0:
                 end = begin + len(form)
                 is_in_word = data[max(begin - 1, 0) : begin].isalnum() or data[end : end + 1].isalnum()
-                if len(form) >= LONG_BYTES or not is_in_word:
+                if len(form) >= MIN_SUBSTRING_MASK_BYTES or not is_in_word:
                     found.append((begin, end))
                 begin = data.find(form, begin + 1)
         return sorted(found)
@@ -75,13 +75,13 @@ class MaskedStream:
         """Mask a chunk. A suffix that could start a secret is held back until the next call."""
         data, at, pieces = self._kept + data, self._passed, list[bytes]()
         until = len(data) if is_last else len(data) - self._mask.partial_match_length(data)
-        for begin, end in self._mask.places(data):
+        for begin, end in self._mask.match_spans(data):
             if begin >= until:
                 break
             if begin == 0 and self._passed:
                 continue  # the previous call handled this match, with its left context
             if begin >= at:
-                pieces += (data[at:begin], MASK)
+                pieces += (data[at:begin], MASK_PLACEHOLDER)
             at = max(at, end)
         pieces.append(data[at:until])
         keep = max(until - 1, 0)  # one more byte shows if a word begins after it
@@ -89,7 +89,7 @@ class MaskedStream:
         return b"".join(pieces)
 
 
-def complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
+def decode_complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
     """Decode program output that was truncated at `limit` bytes, dropping the partial line.
 
     That line could contain part of a secret. With `keep_tail`, `data` is the end of the output, so the first line is
@@ -111,7 +111,7 @@ def _longest_prefix(data: bytes, forms: Sequence[bytes]) -> int:
     return 0
 
 
-def _forms(part: str) -> Iterator[bytes]:
+def _encodings(part: str) -> Iterator[bytes]:
     in_shells = (part.replace("'", "'\\''"), part.replace("'", "'\"'\"'"))
     spaced = (" ".join(part.split()), "".join(part.split()))
     for text in (part, *in_shells, *spaced, repr(part)[1:-1], json.dumps(part)[1:-1]):
@@ -123,7 +123,7 @@ def _forms(part: str) -> Iterator[bytes]:
     decoded = re.sub(rb"%([0-9A-Fa-f]{2})", lambda found: binascii.a2b_hex(found[1]), plain)
     yield decoded.partition(b"\n")[0]
     # The base64 encoding depends on the offset modulo 3, as with the password in HTTP basic authentication.
-    for before in range(3 if len(plain) >= LONG_BYTES else 0):
+    for before in range(3 if len(plain) >= MIN_SUBSTRING_MASK_BYTES else 0):
         letters = binascii.b2a_base64(bytes(before) + plain, newline=False)
         own = letters[(before * 8 + 5) // 6 : (before + len(plain)) * 8 // 6]
         for form in (own, letters[(before * 8 + 5) // 6 :]):

@@ -21,7 +21,7 @@ _AFTER_USER: Final = re.compile(r"[^%]+%(?!20|40|5[Cc])(.+)")
 """CIFS accepts `username=NAME%PASSWORD`. The exceptions are the blank, @ and \\ of a name in a URL."""
 _URL_REST: Final = re.compile(r"https?://[^\s/]+/(\S{8,})")
 _SWITCHES: Final = frozenset({"true", "false", "yes", "no", "on", "off", "none", "0", "1"})
-IN_URL: Final = "the password in a URL"
+URL_PASSWORD_LABEL: Final = "the password in a URL"
 
 
 def is_secret_name(name: str) -> bool:
@@ -33,7 +33,7 @@ def is_secret_name(name: str) -> bool:
 def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
     """Yield the name and value of each secret in a text such as `user=a,password=b` or `https://a:b@server`.
 
-    The name of a URL's password is `IN_URL`. Paths, references to variables and values such as `true` are no secrets.
+    The name of a URL's password is `URL_PASSWORD_LABEL`. Paths, references to variables and values such as `true` are no secrets.
     """
     for found in _ASSIGNMENT.finditer(text):
         name, value = found[1].lstrip("-"), found[2].strip("\"'")
@@ -42,10 +42,10 @@ def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
         elif name in {"user", "username"} and (password := _AFTER_USER.fullmatch(value)):
             yield f"the password in {name}", password[1]
     for found in _URL_PASSWORD.finditer(text):
-        yield IN_URL, found[1]
+        yield URL_PASSWORD_LABEL, found[1]
 
 
-def secret_parts(value: object, *, has_names: bool = False) -> list[str]:
+def substrings_to_mask(value: object, *, has_names: bool = False) -> list[str]:
     """Return the substrings of a secret value that must be masked, because programs print them separately.
 
     These are each line, embedded passwords, and the path of a URL, which authenticates many webhooks. With `has_names`,

@@ -12,13 +12,13 @@ from quorate.model.security.users import RoleName
 
 SESSION_TTL_S: Final = 12 * 3600.0
 """Maximum lifetime of a session."""
-IDLE_TIMEOUT_S: Final = 1800.0
+SESSION_IDLE_TIMEOUT_S: Final = 1800.0
 """Idle timeout of an administrator's session."""
-LINK_TTL_S: Final = 60.0
+SIGN_IN_LINK_TTL_S: Final = 60.0
 """Lifetime of a sign-in link."""
 
 
-class Password(Value, frozen=True, kw_only=True):
+class PasswordRecord(Value, frozen=True, kw_only=True):
     """A user's password record."""
 
     name: str

@@ -11,14 +11,14 @@ from typing import Final, Literal
 from quorate.model.base import Value, replace
 
 _CERTIFICATE_END: Final = "-----END CERTIFICATE-----\n"
-KeyStep = Literal["accept", "send", "refuse", "done"]
+KeyRotationStep = Literal["accept", "send", "refuse", "done"]
 """The steps of a key rotation, after which it is `done`.
 
 - `accept`: every node accepts the new keys besides the old ones.
 - `send`: every node uses the new keys.
 - `refuse`: no node accepts the old keys any more."""
 
-KEY_STEPS: Final[tuple[KeyStep, ...]] = ("accept", "send", "refuse", "done")
+KEY_ROTATION_STEPS: Final[tuple[KeyRotationStep, ...]] = ("accept", "send", "refuse", "done")
 
 
 def split_pem_bundle(bundle: str) -> list[str]:
@@ -31,30 +31,33 @@ class KeyRotation(Value, frozen=True, kw_only=True):
 
     number: int
     """The rotation's sequence number, which nodes store with the keys."""
-    step: KeyStep = "accept"
+    step: KeyRotationStep = "accept"
     node_in_turn: int | None = None
     """The node that is executing the step. Nodes take turns, because each must restart its etcd member."""
 
 
-class KeyStatus(Value, frozen=True, kw_only=True):
+class KeyRotationProgress(Value, frozen=True, kw_only=True):
     """One node's progress in a key rotation: it has completed `step` of rotation `number`."""
 
     number: int
-    step: KeyStep
+    step: KeyRotationStep
 
     def has_completed(self, change: KeyRotation) -> bool:
         """Return True if the node has completed the current step of this rotation."""
-        return (self.number, KEY_STEPS.index(self.step)) >= (change.number, KEY_STEPS.index(change.step))
+        return (self.number, KEY_ROTATION_STEPS.index(self.step)) >= (
+            change.number,
+            KEY_ROTATION_STEPS.index(change.step),
+        )
 
 
 class SharedKeys(Value, frozen=True, kw_only=True):
     """One generation of the keys that all nodes share. Certificates and CA keys are PEM; `heartbeat_key` is hex."""
 
     number: int
-    node_authority: str
-    node_authority_key: str
-    user_authority: str
-    user_authority_key: str
+    node_ca: str
+    node_ca_key: str
+    user_ca: str
+    user_ca_key: str
     heartbeat_key: str
     secret_key: str
     """The key that encrypts secret properties. It is one line of the key file."""
@@ -67,11 +70,11 @@ class NodeKeys(Value, frozen=True, kw_only=True):
     sent with the first key in `heartbeat_keys`. New secrets are encrypted with the last key in `secret_keys`.
     """
 
-    key_progress: KeyStatus
-    node_authorities: str
-    node_authority_key: str
-    user_authorities: str
-    user_authority_key: str
+    key_progress: KeyRotationProgress
+    node_cas: str
+    node_ca_key: str
+    user_cas: str
+    user_ca_key: str
     heartbeat_keys: str
     secret_keys: str
     coming: SharedKeys | None = None

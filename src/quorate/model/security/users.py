@@ -8,8 +8,8 @@ from quorate.model.base import Value
 
 RoleName = Literal["viewer", "operator", "administrator"]
 
-DEFAULT_DAYS: Final = 365
-MAX_DAYS: Final = 3 * 365
+DEFAULT_VALIDITY_DAYS: Final = 365
+MAX_VALIDITY_DAYS: Final = 3 * 365
 MIN_RENEWABLE_DAYS: Final = 120
 """Certificates that are issued for fewer days are not renewed, because they are meant to expire."""
 
@@ -22,7 +22,7 @@ class UserCertificate(Value, frozen=True, kw_only=True):
     issued_at: str
     expires_s: int
     """The wall time at which the certificate expires, in seconds since 1970."""
-    days: int = DEFAULT_DAYS
+    days: int = DEFAULT_VALIDITY_DAYS
     """How long the certificate is valid after a renewal."""
     author: str = ""
     """The name of the user who issued the certificate."""

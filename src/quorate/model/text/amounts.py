@@ -17,7 +17,7 @@ def _scale(unit: str) -> Mapping[str, int]:
     return _TIMES if unit in _TIMES else _SIZES if unit in _SIZES else {}
 
 
-def example_of(unit: str) -> str:
+def example_values_for_unit(unit: str) -> str:
     """Return example values for a unit, or "" if it is neither a duration nor a size."""
     return "90s, 15min or 2h" if unit in _TIMES else "500MiB or 2GiB" if unit in _SIZES else ""
 

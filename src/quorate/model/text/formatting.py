@@ -19,7 +19,7 @@ def without_error_codes(text: str) -> str:
     return _CODE_OF_TLS.sub("TLS: ", _CODES_OF_PYTHON.sub("", text))
 
 
-def readable(word: str) -> str:
+def humanize_identifier(word: str) -> str:
     """Format an API identifier for display, by replacing underscores with spaces: `partly online`.
 
     Users and scripts thus see the same word for a state. docs/reference/states.md explains all states.
@@ -27,7 +27,7 @@ def readable(word: str) -> str:
     return word.replace("_", " ")
 
 
-def capitalized(text: str) -> str:
+def capitalize_sentence(text: str) -> str:
     """Capitalize the first letter, unless the text starts with a name such as node3 or web-shop."""
     first = text.partition(" ")[0]
     return text[:1].upper() + text[1:] if first.rstrip(".,:;").isalpha() else text
@@ -40,7 +40,7 @@ def pluralize(number: int, noun: str) -> str:
 
 def state_phrase(state: str) -> str:
     """Return a verb phrase for a group or resource state, such as `is online` or `has failed`."""
-    return "has failed" if state == "failed" else f"is {readable(state)}"
+    return "has failed" if state == "failed" else f"is {humanize_identifier(state)}"
 
 
 def join_names(names: Sequence[str], last: str = "and") -> str:
@@ -48,14 +48,14 @@ def join_names(names: Sequence[str], last: str = "and") -> str:
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} {last} {names[-1]}"
 
 
-def seconds(duration_ms: int) -> str:
+def format_duration_ms(duration_ms: int) -> str:
     """Format a duration in seconds with suitable precision, such as 0.05 s, 2.3 s or 41 s."""
     if duration_ms < 1000:
         return f"{max(duration_ms, 10) / 1000:.2f} s"
     return f"{duration_ms / 1000:.{1 if duration_ms < 10_000 else 0}f} s"
 
 
-def time_span(length_s: float) -> str:
+def format_time_span(length_s: float) -> str:
     """Format a duration in whole units, such as 45 s, 10 min or 6 h. A negative one counts as 0 s."""
     for unit, unit_s in (("h", 3600), ("min", 60)):
         if length_s >= 2 * unit_s or length_s == unit_s:
@@ -63,7 +63,7 @@ def time_span(length_s: float) -> str:
     return f"{max(length_s, 0):.0f} s"
 
 
-def times(number: int) -> str:
+def format_repeat_count(number: int) -> str:
     """Return how often something happened, such as once, twice or 3 times."""
     return {1: "once", 2: "twice"}.get(number, f"{number} times")
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Hashable
 from typing import Final
 
-MAX_LINES: Final = 10
+MAX_LINES_PER_PERIOD: Final = 10
 """How many lines of one kind are written within `RATE_LIMIT_PERIOD_S`."""
-PERIOD_S: Final = 60.0
+RATE_LIMIT_PERIOD_S: Final = 60.0
 
 
 class LogRateLimiter:
     """A per-kind rate limiter for log lines. The number of kinds must be bounded."""
 
-    def __init__(self, max_lines: int = MAX_LINES) -> None:
+    def __init__(self, max_lines: int = MAX_LINES_PER_PERIOD) -> None:
         self._max_lines = max_lines
         self._counted: dict[Hashable, tuple[float, int]] = {}
         """For each kind: the start of its current period, and its line count since then."""
@@ -25,7 +25,7 @@ class LogRateLimiter:
         """
         since_s, lines = self._counted.get(kind, (now_s, 0))
         left_out = 0
-        if now_s - since_s >= PERIOD_S:
+        if now_s - since_s >= RATE_LIMIT_PERIOD_S:
             since_s, lines, left_out = now_s, 0, max(lines - self._max_lines, 0)
         self._counted[kind] = since_s, lines + 1
         if lines >= self._max_lines:

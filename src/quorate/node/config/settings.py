@@ -19,7 +19,7 @@ from typing import Final
 import msgspec
 
 from quorate.model.base import Value
-from quorate.model.problems import Problem, Refused, error, quoted, similar_name, warning
+from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name, warning
 
 
 class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -114,7 +114,7 @@ def check(raw: dict[str, object], where: str) -> Settings:
     good: dict[str, object] = {}
     for key, value in raw.items():
         if key not in fields:
-            near, known = similar_name(key, fields), ", ".join(sorted(fields))
+            near, known = suggest_name(key, fields), ", ".join(sorted(fields))
             problems.append(
                 error("unknown_setting", where=f"{where}: {key}", similar=near, setting=key, settings=known)
             )
@@ -156,7 +156,7 @@ def _proxy_problems(url: str, bypass: str, where: str) -> Iterator[Problem]:
             ip_network(entry, strict=False)
         except ValueError:
             if not re.fullmatch(r"[\w.-]+", entry, re.ASCII):
-                yield error("proxy_bypass_form", where=f"{where}: no_proxy", entry=quoted(entry))
+                yield error("proxy_bypass_form", where=f"{where}: no_proxy", entry=quote_name(entry))
 
 
 def password_problem(settings: Settings, path: Path, node: str) -> Problem | None:

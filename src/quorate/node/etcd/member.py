@@ -27,7 +27,7 @@ from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.records import Put, Unchanged
+from quorate.model.records import KeyUnchanged, Put
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -326,7 +326,7 @@ class LocalMember:
         if known is not None and known.record.rebuild:
             key = f"{keys.INTENT_NODE}{self._identity.node}"
             renewed = replace(known.record, rebuild="")
-            await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(renewed))])
+            await self._store.commit([KeyUnchanged(key, known.revision)], [Put(key, encode(renewed))])
 
     async def _archive_directory(self) -> str:
         """Archive the data directory of a removed etcd member. Such a directory is never reused (design §3)."""
@@ -353,4 +353,4 @@ class LocalMember:
 
     async def _record(self, known: Versioned[NodeSpec], spec: NodeSpec) -> bool:
         key = f"{keys.SPEC_NODE}{spec.node}"
-        return (await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(spec))])).succeeded
+        return (await self._store.commit([KeyUnchanged(key, known.revision)], [Put(key, encode(spec))])).succeeded

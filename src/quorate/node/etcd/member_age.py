@@ -28,7 +28,7 @@ from quorate.core.quorum.member_rollback import (
     seems_quorate_while_stopped,
 )
 from quorate.model.base import CorruptData, Value, decode, encode
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import member_name
@@ -77,8 +77,8 @@ class MemberAge:
         self._is_ahead = is_ahead
         self._is_listed = is_listed
         self._blocked_file = blocked_member_file(data_dir)
-        self._own: MemberLog | None = None
-        self._last_progress: MemberLog | None = None
+        self._own: RaftLogPosition | None = None
+        self._last_progress: RaftLogPosition | None = None
         self._had_leader = False
         self._removals = 0
         """How often the member was removed. Results from before a removal do not apply to the new member."""
@@ -90,7 +90,7 @@ class MemberAge:
         self._saved = dict(self._seen)
 
     @property
-    def own_log(self) -> MemberLog | None:
+    def own_log(self) -> RaftLogPosition | None:
         """The log position of this node's member, or None if its data is unusable."""
         return None if self.is_corrupt else self._own
 
@@ -104,7 +104,7 @@ class MemberAge:
         """True if the etcd member must be rebuilt, and has no unique changes for an administrator to review."""
         return not isinstance(self.blocked_by, LogAheadOfCluster) and (self.is_corrupt or self.blocked_by is not None)
 
-    def last_seen_log(self, node: int) -> MemberLog | None:
+    def last_seen_log(self, node: int) -> RaftLogPosition | None:
         """Return the latest Raft log position received for a node's etcd member, or None."""
         return self._seen.get(node)
 
@@ -207,7 +207,7 @@ class MemberAge:
         Each position is passed to the sentinel one call later, when the entry is certainly on disk: etcd counts an
         entry shortly before writing it.
         """
-        before, self._last_progress = self._last_progress, MemberLog(f"{member:x}", last_entry)
+        before, self._last_progress = self._last_progress, RaftLogPosition(f"{member:x}", last_entry)
         self._had_leader, self.damage = led, ""
         if before is not None and before.member == self._last_progress.member:
             self._own = before
@@ -344,7 +344,7 @@ def load_blocked_reason(path: Path) -> LogAheadOfCluster | DataMismatch | None:
     return DataMismatch(found.differs) if found.differs else LogAheadOfCluster(found.ahead_of)
 
 
-def load_seen_logs(path: Path) -> dict[int, MemberLog]:
+def load_seen_logs(path: Path) -> dict[int, RaftLogPosition]:
     """Return the last known log position of each node's member; empty if the file is missing or corrupt."""
     try:
         return seen_logs.decode(path.read_bytes())

@@ -31,8 +31,8 @@ from quorate.core.timings.member_timings import desired_election_timeout_ms, is_
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberStatus
-from quorate.model.records import Guard, Put, Unchanged, guard
+from quorate.model.quorum.store_member import DiskDivergence, EtcdMemberStatus, NearlyFullDisk
+from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import member_name
 from quorate.node.etcd.member_age import MemberAge
@@ -67,7 +67,7 @@ class MemberHealthTask:
         lost_changes: Callable[[], Problem | None],
         now: Callable[[], float] = boot_time_s,
         *,
-        full_disks: Callable[[], tuple[FullDisk, ...]] = tuple,
+        full_disks: Callable[[], tuple[NearlyFullDisk, ...]] = tuple,
     ) -> None:
         """`lost_changes` returns a problem if etcd has lost changes that this node has already read."""
         self._context = context
@@ -248,7 +248,7 @@ class MemberHealthTask:
         else:
             detail = find_failure_cause(await in_thread(_tail, self._log, self._old_log_bytes or 0)) if fails else ""
             detail = self._differs or detail
-        status = MemberStatus(
+        status = EtcdMemberStatus(
             node=self._node,
             incarnation=member.record.incarnation,
             fails=fails,
@@ -264,12 +264,12 @@ class MemberHealthTask:
         )
         if known is not None and known.record == status:
             return
-        if known is None and status == MemberStatus(node=status.node, incarnation=status.incarnation):
+        if known is None and status == EtcdMemberStatus(node=status.node, incarnation=status.incarnation):
             return  # nothing to report, and no previous report to correct
-        key = keys.status(self._node, "store")
+        key = keys.node_status_key(self._node, "store")
         guards: list[Guard] = [
-            Unchanged(keys.member(self._node), member.revision),
-            guard(key, known),
+            KeyUnchanged(keys.member_key(self._node), member.revision),
+            unchanged_guard(key, known),
         ]
         if fails:
             log.warning(
@@ -284,7 +284,7 @@ class MemberHealthTask:
         found_ms = election_ms_of(self._pid)
         return found_ms if is_profile_changing(self._view) or found_ms != desired_election_timeout_ms(self._view) else 0
 
-    def _disk_age(self) -> DiskAge:
+    def _disk_age(self) -> DiskDivergence:
         if isinstance(self._age.blocked_by, LogRollback):
             return "older"
         return "ahead" if isinstance(self._age.blocked_by, LogAheadOfCluster) or self._lost_changes() else ""

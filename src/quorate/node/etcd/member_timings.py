@@ -12,7 +12,7 @@ from quorate.core.timings.member_timings import (
 )
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import Put, guard
+from quorate.model.records import Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_health import election_ms_of
@@ -53,7 +53,7 @@ class MemberTimingsTask:
             self._restart()
         if is_profile_changing(view) and is_profile_applied(view) and context.leads():
             settled = Put(keys.SPEC_CLUSTER, encode(replace(known.record, settled_profile=known.record.profile)))
-            await context.store.commit([guard(keys.SPEC_CLUSTER, known)], [settled])
+            await context.store.commit([unchanged_guard(keys.SPEC_CLUSTER, known)], [settled])
 
     def _restart(self) -> None:
         context = self._context

@@ -17,8 +17,8 @@ from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_
 from quorate.core.membership.versions import software_of
 from quorate.core.timings.member_timings import has_majority_without, is_profile_changing
 from quorate.model.base import encode, replace
-from quorate.model.quorum.configuration import MEMBER_NAME
-from quorate.model.quorum.etcd_versions import EtcdReport, numbers
+from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
+from quorate.model.quorum.etcd_versions import EtcdReport, parse_etcd_version
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember, etcd_binary
@@ -84,7 +84,9 @@ class MemberVersionTask:
     def _is_unsettled(self) -> bool:
         """Return True if an etcd member's version or the data format version is unknown or about to change."""
         known, installed = etcd_versions(self._view), self._report.installed
-        return {*known.members.values()} != {installed} or numbers(known.data) != numbers(installed)[:2]
+        return {*known.members.values()} != {installed} or parse_etcd_version(known.data) != parse_etcd_version(
+            installed
+        )[:2]
 
     async def _check_binary(self) -> None:
         def identify() -> tuple[Path, int, int]:
@@ -105,7 +107,7 @@ class MemberVersionTask:
 
     async def _query_quorum_resource(self) -> None:
         context = self._context
-        urls = [url for one in context.store_members if one.name == MEMBER_NAME for url in one.peerURLs]
+        urls = [url for one in context.store_members if one.name == QUORUM_MEMBER_NAME for url in one.peerURLs]
         if urls and context.leads():
             async with contextlib.aclosing(PeerClient(await in_thread(tls_context, context.file_paths.pki))) as peers:
                 with contextlib.suppress(PeerUnreachable):

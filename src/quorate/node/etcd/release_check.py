@@ -16,7 +16,7 @@ from quorate.core.membership.etcd_versions import version_change_problems
 from quorate.files.path_rights import writable_code_problem
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.etcd_versions import EtcdVersions, format_version, numbers
+from quorate.model.quorum.etcd_versions import EtcdVersions, format_version, parse_etcd_version
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.runtime.child_programs import ChildProgram
@@ -110,7 +110,7 @@ def check_version(shown: str, *, untested: bool = False) -> str:
     - 3.5.5: so could a crash during defragmentation (etcd issue 14685);
     - every release after 3.6: its flags and API are untested.
     """
-    version = numbers(shown)
+    version = parse_etcd_version(shown)
     if version < (3, 4, 20):
         return f"etcd {shown} can block every read after an election"
     if version == (3, 4, 20) or (3, 5, 3) <= version < (3, 5, 5):
@@ -131,4 +131,4 @@ def parse_version(text: str) -> str:
     another release.
     """
     found = re.search(r"^etcd Version: (\d+\.\d+\.\S+)\s*$", text, re.MULTILINE)
-    return format_version(numbers(found[1])) if found else ""
+    return format_version(parse_etcd_version(found[1])) if found else ""

@@ -21,7 +21,7 @@ from quorate.adapters.etcd.program import MemberTls
 from quorate.files import key_names
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.quorum.configuration import MEMBER_NAME
+from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.node_certificate import issue_node_certificate
 from quorate.node.store_client import tls_context
@@ -68,7 +68,7 @@ def peer_list(members: Iterable[Member]) -> PeerList:
 
     Only the quorum resource's member may lack a name, if it has never run.
     """
-    return tuple((m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in members)
+    return tuple((m.name or QUORUM_MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in members)
 
 
 def temporary_member_certificate(

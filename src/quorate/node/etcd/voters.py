@@ -22,8 +22,13 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.quorum.configuration import MEMBER_MODELS, MEMBER_NAME, QUORUM_VOTER, QuorumSpec
-from quorate.model.records import Delete, Guard, Put, Unchanged, guard
+from quorate.model.quorum.configuration import (
+    QUORUM_MEMBER_NAME,
+    QUORUM_RESOURCE_MODELS,
+    QUORUM_RESOURCE_VOTER_ID,
+    QuorumSpec,
+)
+from quorate.model.records import Delete, Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -99,7 +104,7 @@ class VoterTask:
 
     def _unfinished(self) -> bool:
         spec = self._context.view.quorum_spec
-        wanted = spec.model in MEMBER_MODELS
+        wanted = spec.model in QUORUM_RESOURCE_MODELS
         left_over = spec.model == "node_majority" and bool(spec.kind)
         return bool(self._context.view.authority.pending_voters) or wanted != bool(spec.votes) or left_over
 
@@ -157,9 +162,9 @@ class VoterTask:
         in_place = True
         witness = _witness_url(self._context.view.quorum_spec)
         if witness in urls:
-            return StoreMember(member.id, QUORUM_VOTER, member.isLearner)
-        if member.name == MEMBER_NAME or any(_quorum_url(spec) in urls for spec in specs.values()):
-            voter = QUORUM_VOTER
+            return StoreMember(member.id, QUORUM_RESOURCE_VOTER_ID, member.isLearner)
+        if member.name == QUORUM_MEMBER_NAME or any(_quorum_url(spec) in urls for spec in specs.values()):
+            voter = QUORUM_RESOURCE_VOTER_ID
             in_place = holder in specs and _quorum_url(specs[holder]) in urls
         return StoreMember(member.id, voter, member.isLearner, in_place)
 
@@ -198,8 +203,11 @@ class VoterTask:
     async def _forget_force(self) -> None:
         forced, coordinator = self._context.view.forced, self._context.view.authority.coordinator
         if forced is not None and coordinator is not None:
-            guards = [Unchanged(keys.COORDINATOR, coordinator.revision), Unchanged(keys.FORCED, forced.revision)]
-            await self._context.store.commit(guards, [Delete(keys.FORCED)])
+            guards = [
+                KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+                KeyUnchanged(keys.FORCED_QUORUM, forced.revision),
+            ]
+            await self._context.store.commit(guards, [Delete(keys.FORCED_QUORUM)])
 
     async def _record(
         self, key: str, known: Versioned[QuorumSpec] | Versioned[NodeSpec] | None, value: QuorumSpec | NodeSpec
@@ -208,8 +216,8 @@ class VoterTask:
         if coordinator is None:
             return
         guards: list[Guard] = [
-            Unchanged(keys.COORDINATOR, coordinator.revision),
-            guard(key, known),
+            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+            unchanged_guard(key, known),
         ]
         await self._context.store.commit(guards, [Put(key, encode(value))])
 

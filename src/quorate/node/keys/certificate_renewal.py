@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from quorate.certificates import TIME_FORMAT
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.security.shared_keys import split_pem_bundle
-from quorate.model.security.users import MAX_DAYS
+from quorate.model.security.users import MAX_VALIDITY_DAYS
 from quorate.node.keys.node_certificate import certificate_names, parse_pem, renewal_reason
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from quorate.node.context import NodeContext
 
 CA_FILES: Final = ("node-ca.pem", "user-ca.pem")
-CA_WARN_DAYS: Final = MAX_DAYS + 365
+CA_WARN_DAYS: Final = MAX_VALIDITY_DAYS + 365
 """The node warns if a CA expires in fewer days than this.
 
 The CA must outlive the user certificates that it has signed, plus one year to replace it."""
@@ -88,7 +88,7 @@ class CertificateRenewalTask:
             self.problem = warning("new_certificate_needed", where=where, node=spec.name, problem=problem)
             return
         self.problem = None
-        log.info("certificate", detail=f"the certificate of {with_kind(spec.name)} was renewed: {reason}")
+        log.info("certificate", detail=f"the certificate of {with_node_prefix(spec.name)} was renewed: {reason}")
 
     def _ca_problem(self) -> Problem | None:
         """Return a warning if a signing CA must be replaced. Raises OSError or ValueError if it is unreadable."""

@@ -12,15 +12,15 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from quorate.files import key_names
-from quorate.model.cluster.enrolment import Credentials
+from quorate.model.cluster.enrolment import NodeCredentials
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.security.shared_keys import KeyStatus, NodeKeys, split_pem_bundle
+from quorate.model.security.shared_keys import KeyRotationProgress, NodeKeys, split_pem_bundle
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.key_files import key_files, key_progress, read_keys
 from quorate.node.keys.node_certificate import issue_node_certificate
 
 
-def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
+def node_files(credentials: NodeCredentials, key: bytes) -> Mapping[str, bytes]:
     """Return the content of each file in a node's key directory, by file name.
 
     etcd and the API use the same key. The API's certificate file also contains the CA certificate, which a joining
@@ -30,7 +30,7 @@ def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
     return {
         key_names.NODE_CERT_FILE: certificate,
         key_names.NODE_KEY_FILE: key,
-        key_names.API_CERT_FILE: certificate + split_pem_bundle(credentials.keys.node_authorities)[0].encode(),
+        key_names.API_CERT_FILE: certificate + split_pem_bundle(credentials.keys.node_cas)[0].encode(),
         key_names.API_KEY_FILE: key,
         **key_files(credentials.keys),
     }
@@ -66,7 +66,7 @@ class CertificateSigner:
         """Return the keys that all nodes share. Raises OSError."""
         return read_keys(self._file_paths.pki)
 
-    def credentials(self, certificate_request: str, node: NodeSpec) -> Credentials:
+    def credentials(self, certificate_request: str, node: NodeSpec) -> NodeCredentials:
         """Sign the node's certificate, and add the keys that all nodes share."""
         return issue_credentials(self.shared_keys(), certificate_request, node)
 
@@ -82,7 +82,7 @@ class CertificateSigner:
         """Return the node CA's certificates in PEM. Clients verify the nodes with them."""
         return (self._file_paths.pki / key_names.NODE_CA_CERT_FILE).read_text()
 
-    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyStatus]:
+    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyRotationProgress]:
         """Sign a witness host's certificate.
 
         Return it and the node CA's certificates, both in PEM, and this node's key rotation status.
@@ -111,10 +111,10 @@ def sign_for_cluster(pki_directory: Path, host_names: Iterable[str]) -> tuple[st
     return (certificate + ca.certificate).decode(), key.decode()
 
 
-def issue_credentials(held: NodeKeys, certificate_request: str, node: NodeSpec) -> Credentials:
+def issue_credentials(held: NodeKeys, certificate_request: str, node: NodeSpec) -> NodeCredentials:
     """Return the certificate for a new node's key, together with the keys that all nodes share."""
     from quorate.adapters import pki
 
-    issuer = pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
+    issuer = pki.select_signing_ca(held.node_cas, held.node_ca_key.encode())
     certificate = issue_node_certificate(issuer, certificate_request.encode(), node).decode()
-    return Credentials(certificate=certificate, keys=held)
+    return NodeCredentials(certificate=certificate, keys=held)

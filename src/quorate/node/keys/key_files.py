@@ -13,7 +13,7 @@ from typing import Final
 from quorate.files import key_names
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.security.shared_keys import KeyStatus, NodeKeys, SharedKeys, split_pem_bundle
+from quorate.model.security.shared_keys import KeyRotationProgress, NodeKeys, SharedKeys, split_pem_bundle
 from quorate.node.config.identity import write_file
 from quorate.node.keys.node_certificate import issue_node_certificate
 
@@ -21,7 +21,7 @@ PROGRESS_FILE: Final = "key_progress.json"
 """The file with the number of this node's last key rotation, and the last step that it completed."""
 PENDING_KEYS_FILE: Final = "coming.json"
 """The file with new keys that this node already accepts from others, but does not use yet."""
-INITIAL_PROGRESS: Final = KeyStatus(number=1, step="done")
+INITIAL_PROGRESS: Final = KeyRotationProgress(number=1, step="done")
 """The progress recorded for the cluster's initial keys."""
 
 
@@ -35,10 +35,10 @@ def generate_keys(cluster_id: str, number: int) -> SharedKeys:
     nodes, users = pki.create_ca(f"Quorate nodes {short}"), pki.create_ca(f"Quorate users {short}")
     return SharedKeys(
         number=number,
-        node_authority=nodes.certificate.decode(),
-        node_authority_key=nodes.key.decode(),
-        user_authority=users.certificate.decode(),
-        user_authority_key=users.key.decode(),
+        node_ca=nodes.certificate.decode(),
+        node_ca_key=nodes.key.decode(),
+        user_ca=users.certificate.decode(),
+        user_ca_key=users.key.decode(),
         heartbeat_key=os.urandom(key_names.HEARTBEAT_KEY_BYTES).hex(),
         secret_key=encryption.generate_key().decode(),
     )
@@ -48,18 +48,18 @@ def initial_keys(made: SharedKeys) -> NodeKeys:
     """Return the keys of a new cluster as its first node stores them."""
     return NodeKeys(
         key_progress=INITIAL_PROGRESS,
-        node_authorities=made.node_authority,
-        node_authority_key=made.node_authority_key,
-        user_authorities=made.user_authority,
-        user_authority_key=made.user_authority_key,
+        node_cas=made.node_ca,
+        node_ca_key=made.node_ca_key,
+        user_cas=made.user_ca,
+        user_ca_key=made.user_ca_key,
         heartbeat_keys=made.heartbeat_key,
         secret_keys=made.secret_key,
     )
 
 
-def key_progress(pki_directory: Path) -> KeyStatus:
+def key_progress(pki_directory: Path) -> KeyRotationProgress:
     """Return the number and last completed step of this node's key rotation. Raises OSError and CorruptData."""
-    return decode((pki_directory / PROGRESS_FILE).read_bytes(), KeyStatus, str(pki_directory / PROGRESS_FILE))
+    return decode((pki_directory / PROGRESS_FILE).read_bytes(), KeyRotationProgress, str(pki_directory / PROGRESS_FILE))
 
 
 def read_keys(directory: Path) -> NodeKeys:
@@ -70,10 +70,10 @@ def read_keys(directory: Path) -> NodeKeys:
 
     return NodeKeys(
         key_progress=key_progress(directory),
-        node_authorities=text(key_names.NODE_CA_CERT_FILE),
-        node_authority_key=text(key_names.NODE_CA_KEY_FILE),
-        user_authorities=text(key_names.USER_CA_CERT_FILE),
-        user_authority_key=text(key_names.USER_CA_KEY_FILE),
+        node_cas=text(key_names.NODE_CA_CERT_FILE),
+        node_ca_key=text(key_names.NODE_CA_KEY_FILE),
+        user_cas=text(key_names.USER_CA_CERT_FILE),
+        user_ca_key=text(key_names.USER_CA_KEY_FILE),
         heartbeat_keys=(directory / key_names.HEARTBEAT_KEY_FILE).read_bytes().hex(),
         secret_keys=text(key_names.SECRETS_KEY_FILE),
         coming=_read_pending_keys(directory),
@@ -85,10 +85,10 @@ def key_files(held: NodeKeys) -> dict[str, bytes]:
     files = {
         # The last step moves the previous CAs from NODE_CA_CERT_FILE to USER_CA_CERT_FILE. If it is interrupted between the two files,
         # NODE_CA_CERT_FILE must still have them.
-        key_names.USER_CA_CERT_FILE: held.user_authorities.encode(),
-        key_names.NODE_CA_CERT_FILE: held.node_authorities.encode(),
-        key_names.NODE_CA_KEY_FILE: held.node_authority_key.encode(),
-        key_names.USER_CA_KEY_FILE: held.user_authority_key.encode(),
+        key_names.USER_CA_CERT_FILE: held.user_cas.encode(),
+        key_names.NODE_CA_CERT_FILE: held.node_cas.encode(),
+        key_names.NODE_CA_KEY_FILE: held.node_ca_key.encode(),
+        key_names.USER_CA_KEY_FILE: held.user_ca_key.encode(),
         key_names.HEARTBEAT_KEY_FILE: bytes.fromhex(held.heartbeat_keys),
         key_names.SECRETS_KEY_FILE: held.secret_keys.encode(),
     }
@@ -100,9 +100,9 @@ def accept_new_keys(held: NodeKeys, new: SharedKeys) -> NodeKeys:
     """Return the key set after step 1 of a key rotation: new keys are trusted, but not used yet."""
     return replace(
         held,
-        key_progress=KeyStatus(number=new.number, step="accept"),
-        node_authorities=_merged_certificates(held.node_authorities, new.node_authority),
-        user_authorities=_merged_certificates(held.user_authorities, new.user_authority),
+        key_progress=KeyRotationProgress(number=new.number, step="accept"),
+        node_cas=_merged_certificates(held.node_cas, new.node_ca),
+        user_cas=_merged_certificates(held.user_cas, new.user_ca),
         heartbeat_keys="".join(_without_duplicates([*_heartbeat_keys(held), new.heartbeat_key])),
         secret_keys="".join(_without_duplicates([new.secret_key, *held.secret_keys.splitlines(keepends=True)])),
         coming=new,
@@ -116,11 +116,11 @@ def use_new_keys(held: NodeKeys) -> NodeKeys:
         return held
     secret_keys = [line for line in held.secret_keys.splitlines(keepends=True) if line != new.secret_key]
     return NodeKeys(
-        key_progress=KeyStatus(number=new.number, step="send"),
-        node_authorities=_merged_certificates(new.node_authority, held.node_authorities),
-        node_authority_key=new.node_authority_key,
-        user_authorities=_merged_certificates(new.user_authority, held.user_authorities),
-        user_authority_key=new.user_authority_key,
+        key_progress=KeyRotationProgress(number=new.number, step="send"),
+        node_cas=_merged_certificates(new.node_ca, held.node_cas),
+        node_ca_key=new.node_ca_key,
+        user_cas=_merged_certificates(new.user_ca, held.user_cas),
+        user_ca_key=new.user_ca_key,
         heartbeat_keys="".join(_without_duplicates([new.heartbeat_key, *_heartbeat_keys(held)])),
         secret_keys="".join([*secret_keys, new.secret_key]),
     )
@@ -132,12 +132,12 @@ def reject_old_keys(held: NodeKeys) -> NodeKeys:
     Only the API still accepts old certificates, because the store lists the public key of each user and node. Secrets
     encrypted with an old key remain readable.
     """
-    used, *previous = split_pem_bundle(held.node_authorities)
+    used, *previous = split_pem_bundle(held.node_cas)
     return replace(
         held,
-        key_progress=KeyStatus(number=held.key_progress.number, step="refuse"),
-        node_authorities=used,
-        user_authorities=_merged_certificates(held.user_authorities, *previous),
+        key_progress=KeyRotationProgress(number=held.key_progress.number, step="refuse"),
+        node_cas=used,
+        user_cas=_merged_certificates(held.user_cas, *previous),
         heartbeat_keys=_heartbeat_keys(held)[0],
         coming=None,
     )
@@ -148,8 +148,8 @@ def has_matching_ca_keys(held: NodeKeys) -> bool:
     from quorate.adapters import pki
 
     try:
-        pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
-        pki.select_signing_ca(held.user_authorities, held.user_authority_key.encode())
+        pki.select_signing_ca(held.node_cas, held.node_ca_key.encode())
+        pki.select_signing_ca(held.user_cas, held.user_ca_key.encode())
     except ValueError:
         return False
     return True
@@ -159,7 +159,7 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
     """Write the shared keys to disk, and reissue this node's certificate with their CA. Raises OSError."""
     from quorate.adapters import pki
 
-    ca = pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
+    ca = pki.select_signing_ca(held.node_cas, held.node_ca_key.encode())
     request = pki.create_csr((directory / key_names.NODE_KEY_FILE).read_bytes(), own.name)
     certificate = issue_node_certificate(ca, request, own)
     files = {

@@ -29,10 +29,10 @@ from quorate.core.housekeeping.key_rotation import (
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
 from quorate.model.cluster.nodes import EvictedNode, NodeSpec
-from quorate.model.records import Guard, Put, Unchanged, guard
+from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.model.security.shared_keys import (
     KeyRotation,
-    KeyStatus,
+    KeyRotationProgress,
     NodeKeys,
     SharedKeys,
     next_rotation,
@@ -165,8 +165,8 @@ class KeyReplacementTask:
             else None
         )
         if known is not None and next_change is not None:
-            guard = Unchanged(keys.KEY_CHANGE, known.revision)
-            await self._store.commit([guard], [Put(keys.KEY_CHANGE, encode(next_change))])
+            guard = KeyUnchanged(keys.KEY_ROTATION, known.revision)
+            await self._store.commit([guard], [Put(keys.KEY_ROTATION, encode(next_change))])
             if next_change.step == "done":
                 log.info("shared keys", detail=f"the shared keys were replaced (number {next_change.number})")
 
@@ -188,10 +188,10 @@ class KeyReplacementTask:
             await self._use(held, after)
             held = after
         if reported is None or reported.record != held.key_progress:
-            key = keys.status(self._node, "keys")
+            key = keys.node_status_key(self._node, "keys")
             guards: list[Guard] = [
-                Unchanged(keys.member(self._node), member.revision),
-                guard(key, reported),
+                KeyUnchanged(keys.member_key(self._node), member.revision),
+                unchanged_guard(key, reported),
             ]
             await self._store.commit(guards, [Put(key, encode(held.key_progress))])
 
@@ -218,7 +218,9 @@ class KeyReplacementTask:
             else:
                 log.warning("shared keys", detail="the old keys are still in use, so they are replaced again")
                 begun = encode(next_rotation(known.record))
-                await self._store.commit([Unchanged(keys.KEY_CHANGE, known.revision)], [Put(keys.KEY_CHANGE, begun)])
+                await self._store.commit(
+                    [KeyUnchanged(keys.KEY_ROTATION, known.revision)], [Put(keys.KEY_ROTATION, begun)]
+                )
                 return
         self._verified_revision = known.revision
 
@@ -246,7 +248,7 @@ class KeyReplacementTask:
         responses = await self._query_others(nodes_with_keys)
         return next((one.coming for one in responses if one.coming and one.coming.number == change.number), None)
 
-    def _statuses(self) -> dict[int, KeyStatus]:
+    def _statuses(self) -> dict[int, KeyRotationProgress]:
         return {node: status.record for node, status in self._view.key_statuses.items()}
 
     async def _query_others(self, wanted: Iterable[int] | None = None) -> list[NodeKeys]:
@@ -333,4 +335,4 @@ def _newest(responses: Iterable[NodeKeys], held: NodeKeys) -> NodeKeys | None:
 
 
 def _accepted(held: NodeKeys) -> set[str]:
-    return set(split_pem_bundle(held.node_authorities))
+    return set(split_pem_bundle(held.node_cas))

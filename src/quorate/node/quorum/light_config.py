@@ -6,7 +6,7 @@ import importlib
 
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.quorum.light_address import LightKind
+from quorate.model.quorum.light_address import LightWitnessKind
 from quorate.node.config.paths import FilePaths
 from quorate.ports.light_witness import LightWitness, WitnessLost
 from quorate.runtime.threads import in_thread
@@ -15,7 +15,7 @@ CHECK_TIMEOUT_S = 10.0
 
 
 async def open_witness(
-    file_paths: FilePaths, kind: LightKind, path: str, cluster: str, timeout_s: float
+    file_paths: FilePaths, kind: LightWitnessKind, path: str, cluster: str, timeout_s: float
 ) -> LightWitness:
     """Return the light witness of this cluster on a share or in an object store. Raises Refused."""
     await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
@@ -25,7 +25,7 @@ async def open_witness(
     return await in_thread(open_light_witness, kind, path, cluster, credentials=credentials, timeout_s=timeout_s)
 
 
-def light_kind(spec: QuorumSpec) -> LightKind | None:
+def light_kind(spec: QuorumSpec) -> LightWitnessKind | None:
     """Return the kind of the cluster's light witness, or None if it has none."""
     match spec.kind:
         case "share" | "s3" | "azure":
@@ -35,7 +35,7 @@ def light_kind(spec: QuorumSpec) -> LightKind | None:
 
 
 async def light_witness_problems(
-    file_paths: FilePaths, kind: LightKind, path: str, cluster: str
+    file_paths: FilePaths, kind: LightWitnessKind, path: str, cluster: str
 ) -> tuple[Problem, ...]:
     """Validate a file share or object store for use as this cluster's light witness. Return all problems."""
     try:

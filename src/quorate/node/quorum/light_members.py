@@ -17,9 +17,9 @@ from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.messages.message import with_kind
-from quorate.model.quorum.configuration import QuorumStatus
-from quorate.model.records import Put, Unchanged
+from quorate.model.messages.message import with_node_prefix
+from quorate.model.quorum.configuration import QuorumStorageStatus
+from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.quorum.light_state import LightStateFile
@@ -109,12 +109,14 @@ class LightMembers:
         if known.record.votes or not known.record.vote_pending:
             changed = replace(known.record, votes=0, vote_pending=True)
             key = f"{keys.SPEC_NODE}{spec.node}"
-            await context.store.commit([Unchanged(key, known.revision)], [Put(key, encode(changed))])
+            await context.store.commit([KeyUnchanged(key, known.revision)], [Put(key, encode(changed))])
             return
         await context.etcd_client.remove_member(other.id)
-        log.info("light witness", detail=f"{with_kind(spec.name)} has no vote for now: this node continues alone")
+        log.info(
+            "light witness", detail=f"{with_node_prefix(spec.name)} has no vote for now: this node continues alone"
+        )
 
-    async def write_with_both(self, pair: MemberPair, status: QuorumStatus | None, *, needed: bool) -> None:
+    async def write_with_both(self, pair: MemberPair, status: QuorumStorageStatus | None, *, needed: bool) -> None:
         """Write `status` to etcd as a barrier: while both members vote, its commit proves that both are in sync."""
         context = self._context
         member = context.view.authority.up().get(context.node)
@@ -125,8 +127,10 @@ class LightMembers:
             and status is not None
             and (self._written_with_both is None or self._written_with_both[0] != pair.ids)
         ):
-            guard = Unchanged(keys.member(context.node), member.revision)
-            result = await context.store.commit([guard], [Put(keys.status(context.node, "quorum"), encode(status))])
+            guard = KeyUnchanged(keys.member_key(context.node), member.revision)
+            result = await context.store.commit(
+                [guard], [Put(keys.node_status_key(context.node, "quorum"), encode(status))]
+            )
             if result.succeeded:
                 self._written_with_both = (pair.ids, result.position.revision)
 

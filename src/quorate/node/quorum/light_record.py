@@ -9,8 +9,13 @@ import secrets
 from typing import Final
 
 from quorate.core.quorum.light_witness import RECORD_LOST_MESSAGE, RECORD_ROLLED_BACK_MESSAGE
-from quorate.model.quorum.light_address import LightKind
-from quorate.model.quorum.light_witness import BOTH, CLOSED, LightRecord, next_record
+from quorate.model.quorum.light_address import LightWitnessKind
+from quorate.model.quorum.light_witness import (
+    HOLDER_CLOSED,
+    HOLDER_EITHER_NODE,
+    LightWitnessRecord,
+    next_witness_record,
+)
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.quorum.light_config import open_witness
@@ -24,13 +29,13 @@ class LightWitnessClient:
     """Reads and updates the light witness's record, which says which of two nodes may continue alone."""
 
     def __init__(self, context: NodeContext) -> None:
-        self.record: LightRecord | None = None
+        self.record: LightWitnessRecord | None = None
         self.reached = False
         self.problem = ""
         """Why this node cannot reach the light witness."""
         self.in_doubt = True
         """True if the light witness may still execute an old swap request, from this daemon or a previous one."""
-        self.won_record: LightRecord | None = None
+        self.won_record: LightWitnessRecord | None = None
         """The record with which this node won the right to continue alone. None until the witness has confirmed it."""
         self._context = context
         self._witness: LightWitness | None = None
@@ -48,7 +53,7 @@ class LightWitnessClient:
         self._witness, self._state_file, self._location = None, None, ("", "")
         self.record, self.won_record, self.reached, self.problem, self.in_doubt = None, None, False, "", True
 
-    async def open(self, kind: LightKind, path: str) -> None:
+    async def open(self, kind: LightWitnessKind, path: str) -> None:
         """Use the light witness at the given path from now on. Raises Refused, CorruptData, OSError."""
         if self._witness is None or (kind, path) != self._location:
             self.close()
@@ -73,7 +78,7 @@ class LightWitnessClient:
         )
         if self.record is not None and not foreign:
             await self.state_file.record_generation(self.record.generation)
-            if self.record.holder == BOTH:
+            if self.record.holder == HOLDER_EITHER_NODE:
                 await self.state_file.record_swap(alone=False)
 
     async def swap(self, holder: int, *, alone: bool) -> None:
@@ -85,7 +90,7 @@ class LightWitnessClient:
         assert self._witness is not None
         node, previous, doubted = self._context.node, self.record, self.in_doubt
         claim, cluster = f"{node}-{secrets.token_hex(8)}", self._context.identity.cluster_id
-        wanted = next_record(previous, self.state_file.state.seen, cluster=cluster, holder=holder, claim=claim)
+        wanted = next_witness_record(previous, self.state_file.state.seen, cluster=cluster, holder=holder, claim=claim)
         self.won_record, self.in_doubt = None, True
         if holder == node:
             await self.state_file.record_swap(alone=True)
@@ -110,7 +115,11 @@ class LightWitnessClient:
 
     def names_another(self) -> bool:
         """Return True if the light witness's record allows only another node to continue alone."""
-        return self.reached and self.record is not None and self.record.holder not in {BOTH, CLOSED, self._context.node}
+        return (
+            self.reached
+            and self.record is not None
+            and self.record.holder not in {HOLDER_EITHER_NODE, HOLDER_CLOSED, self._context.node}
+        )
 
     def why_not_closed(self) -> str:
         """Return "" if the light witness's record is closed, so that no node may continue alone, else a message.
@@ -121,8 +130,8 @@ class LightWitnessClient:
             return "the light witness does not respond, and its record may still be open"
         if self.record is None:
             return "the record of the light witness is missing" if self.state_file.state.seen else ""
-        return "" if self.record.holder == CLOSED else "the record of the light witness is not closed yet"
+        return "" if self.record.holder == HOLDER_CLOSED else "the record of the light witness is not closed yet"
 
 
 def _describe_holder(holder: int) -> str:
-    return {BOTH: "both nodes", CLOSED: "no node (closed)"}.get(holder, f"node {holder}")
+    return {HOLDER_EITHER_NODE: "both nodes", HOLDER_CLOSED: "no node (closed)"}.get(holder, f"node {holder}")

@@ -26,11 +26,11 @@ from quorate.core.quorum.light_witness_view import desired_record_holder, has_he
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Problem, Refused, warning
-from quorate.model.quorum.configuration import QuorumStatus
-from quorate.model.quorum.light_witness import BOTH, CLOSED
-from quorate.model.records import Put, Unchanged
+from quorate.model.quorum.configuration import QuorumStorageStatus
+from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
+from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.quorum.light_config import light_kind
@@ -83,7 +83,7 @@ class LightWitnessTask:
         self.has_forbidden_start = False
         self._led_at = boot_time_s() + START_GRACE_S
         self._heard_at = self._led_at
-        self._last_report: QuorumStatus | None = None
+        self._last_report: QuorumStorageStatus | None = None
 
     # ---------------------------------------------------------------- public interface
 
@@ -213,15 +213,17 @@ class LightWitnessTask:
         ):
             await self._members.remove(pair.other, pair.spec, state_file)
             return False
-        holder = access.record.holder if access.record is not None else CLOSED
-        needed = pair.has_leader and witness_inputs.wanted != CLOSED and holder in {self._context.node, CLOSED}
+        holder = access.record.holder if access.record is not None else HOLDER_CLOSED
+        needed = (
+            pair.has_leader and witness_inputs.wanted != HOLDER_CLOSED and holder in {self._context.node, HOLDER_CLOSED}
+        )
         await self._members.write_with_both(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
         step = light_witness_step(
             witness_inputs, ArbitrationDelays(self._context.timings.suspicion_s, NO_GROUPS_DELAY_S), access.won_record
         )
         match step:
             case ReplaceWitnessRecord(holder=wanted):
-                back_to_both = wanted == BOTH and (
+                back_to_both = wanted == HOLDER_EITHER_NODE and (
                     state_file.state.removing in pair.ids or not self._temporary_member.is_stopped
                 )
                 if not back_to_both:
@@ -238,9 +240,9 @@ class LightWitnessTask:
         """Start a temporary etcd member in place of the lost peer's, and log the outcome."""
         problem = await self._temporary_member.start(other)
         if problem:
-            self._set_reason(f"a temporary member for {with_kind(other.name)} cannot be started: {problem}")
+            self._set_reason(f"a temporary member for {with_node_prefix(other.name)} cannot be started: {problem}")
         else:
-            log.warning("going on alone", detail=f"a temporary member for {with_kind(other.name)} was started")
+            log.warning("going on alone", detail=f"a temporary member for {with_node_prefix(other.name)} was started")
 
     async def _check_temporary_member(self, pair: MemberPair, now: float) -> None:
         access, temporary_member = self._access, self._temporary_member
@@ -288,17 +290,17 @@ class LightWitnessTask:
 
     # ---------------------------------------------------------------- reporting
 
-    def _build_status(self, member: str) -> QuorumStatus | None:
+    def _build_status(self, member: str) -> QuorumStorageStatus | None:
         context, access = self._context, self._access
         known, report = context.view.authority.up().get(context.node), context.report
         if known is None or report is None or report.incarnation != known.record.incarnation:
             return None
         lost = access.record_problem()  # report it immediately, not only when a node needs the record
-        record_opened = access.record is not None and access.record.holder != CLOSED and not lost
-        return QuorumStatus(
+        record_opened = access.record is not None and access.record.holder != HOLDER_CLOSED and not lost
+        return QuorumStorageStatus(
             incarnation=known.record.incarnation,
             reached=access.reached,
-            seen_holder=access.record.holder if access.record is not None else BOTH,
+            seen_holder=access.record.holder if access.record is not None else HOLDER_EITHER_NODE,
             record_opened=record_opened,
             member=member,
             stopped_using_witness=self._has_stopped_using_witness(),
@@ -315,6 +317,8 @@ class LightWitnessTask:
             or (status == self._last_report and context.view.quorum_status(context.node) == status)
         ):
             return
-        guard = Unchanged(keys.member(context.node), known.revision)
-        committed = await context.store.commit([guard], [Put(keys.status(context.node, "quorum"), encode(status))])
+        guard = KeyUnchanged(keys.member_key(context.node), known.revision)
+        committed = await context.store.commit(
+            [guard], [Put(keys.node_status_key(context.node, "quorum"), encode(status))]
+        )
         self._last_report = status if committed.succeeded else self._last_report

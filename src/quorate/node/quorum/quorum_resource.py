@@ -21,8 +21,13 @@ from quorate.core.quorum.storage_claims import ControlMode, desired_control_mode
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.quorum.configuration import MEMBER_MODELS, MEMBER_NAME, QuorumSpec, QuorumStatus
-from quorate.model.records import Put, Unchanged
+from quorate.model.quorum.configuration import (
+    QUORUM_MEMBER_NAME,
+    QUORUM_RESOURCE_MODELS,
+    QuorumSpec,
+    QuorumStorageStatus,
+)
+from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary
 from quorate.node.log import log
@@ -107,7 +112,7 @@ class QuorumResourceTask:
         self._running: asyncio.Task[None] | None = None
         self._woken = asyncio.Event()
         self._alone_since = boot_time_s()
-        self._last_report: QuorumStatus | None = None
+        self._last_report: QuorumStorageStatus | None = None
         self._progress = (0, 0)
         self._progress_at = 0.0
         self._leaving = False
@@ -213,7 +218,7 @@ class QuorumResourceTask:
         own = context.own_spec()
         alone = spec.model == "disk_only" or not any(node.votes for node in context.nodes())
         mode = desired_control_mode(
-            here=spec.model in MEMBER_MODELS or bool(spec.votes or spec.vote_pending),
+            here=spec.model in QUORUM_RESOURCE_MODELS or bool(spec.votes or spec.vote_pending),
             leaving=self._leaving,
             lease_held=lease_held,
             may_run=(bool(own.votes) or alone) and not (context.prevents_quorum and not lease_held),
@@ -258,17 +263,17 @@ class QuorumResourceTask:
         pki, timings = self._context.file_paths.pki, PROFILES[self._context.saved_cluster.cluster.profile]
         peer = f"{own.fabric_address}:{own.quorum_peer_port}"
         listed = tuple(
-            (m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://"))
+            (m.name or QUORUM_MEMBER_NAME, m.peerURLs[0].removeprefix("https://"))
             for m in self._context.store_members
             if m.peerURLs and (m.name or f"{m.id:x}" == spec.member)
         )
-        known = any(name == MEMBER_NAME for name, _ in listed)
+        known = any(name == QUORUM_MEMBER_NAME for name, _ in listed)
         settings = MemberSettings(
-            name=MEMBER_NAME,
+            name=QUORUM_MEMBER_NAME,
             data_dir=Path(DATA_DIRECTORY),
             client=f"{own.fabric_address}:{own.quorum_client_port}",
             peer=peer,
-            initial_cluster=listed if known else ((MEMBER_NAME, peer),),
+            initial_cluster=listed if known else ((QUORUM_MEMBER_NAME, peer),),
             token=self._context.identity.cluster_id,
             state="existing",
             heartbeat_ms=round(timings.store_heartbeat_s * 1000),
@@ -300,7 +305,7 @@ class QuorumResourceTask:
             or report.incarnation != member.record.incarnation
         ):
             return
-        status = QuorumStatus(
+        status = QuorumStorageStatus(
             incarnation=member.record.incarnation,
             controls_storage=storage_status.controls_storage,
             runs=storage_status.runs,
@@ -314,8 +319,8 @@ class QuorumResourceTask:
             return
         try:
             committed = await context.store.commit(
-                [Unchanged(keys.member(context.node), member.revision)],
-                [Put(keys.status(context.node, "quorum"), encode(status))],
+                [KeyUnchanged(keys.member_key(context.node), member.revision)],
+                [Put(keys.node_status_key(context.node, "quorum"), encode(status))],
             )
         except StoreError:
             return  # the next step tries again

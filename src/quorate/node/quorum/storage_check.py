@@ -6,11 +6,11 @@ from pathlib import Path
 
 from quorate.adapters.quorum_storage.factory import open_storage
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.configuration import StorageKind
+from quorate.model.quorum.configuration import QuorumStorageKind
 from quorate.ports.quorum_storage import StorageLost
 
 
-async def quorum_storage_problems(kind: StorageKind, path: str, *, timeout_s: float) -> tuple[Problem, ...]:
+async def quorum_storage_problems(kind: QuorumStorageKind, path: str, *, timeout_s: float) -> tuple[Problem, ...]:
     """Return the problems that make a disk or directory unfit as quorum storage, as seen from this node.
 
     The check mounts nothing, claims nothing, and leaves nothing on the storage.

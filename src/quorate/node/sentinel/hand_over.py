@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from quorate.core.authority.lease import LeaseState
 from quorate.core.authority.messages import Order, Peer, SuspendLimits
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.loop import HeardFrame, LoopState
 from quorate.node.sentinel.processes import ChildState
@@ -180,7 +180,7 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
             HeardFrame(str(network), frames.decode_frame(bytes.fromhex(data), key), float(at))
             for network, data, at in raw["heard"]
         ),
-        log=None if raw["log"] is None else MemberLog(*raw["log"]),
+        log=None if raw["log"] is None else RaftLogPosition(*raw["log"]),
         log_in_use=bool(raw["log_in_use"]),
         log_led=bool(raw["log_led"]),
         watchdog_s=float(raw["watchdog_s"]),

@@ -10,7 +10,7 @@ from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Acknowledgement, Heartbeat
 from quorate.core.network.paths import HEARTBEATS_PER_MTU_PROBE, PeerPaths
 from quorate.core.network.sessions import Envelope, HeartbeatVerdict, PeerSessions, SenderIdentity
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.wire.heartbeat import Frame
 
 
@@ -20,9 +20,9 @@ class HeartbeatExchange:
     def __init__(self, sessions: PeerSessions, paces: PeerTimings) -> None:
         self.sessions = sessions
         self.paths = PeerPaths(paces)
-        self.seen_logs: dict[int, MemberLog] = {}
+        self.seen_logs: dict[int, RaftLogPosition] = {}
         """The newest log position that this node has seen of each node's etcd member."""
-        self.own_log_seen: dict[int, MemberLog] = {}
+        self.own_log_seen: dict[int, RaftLogPosition] = {}
         """For each peer, the newest log position of this node's etcd member that the peer reports having seen."""
         self.refused_at: dict[int, float] = {}
         """When each node last refused this machine because another machine has the same identity."""

@@ -19,7 +19,7 @@ from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
 from quorate.core.network.resting_peers import HeartbeatPauseTracker
 from quorate.core.network.sessions import PeerSessions
-from quorate.model.quorum.member_log import MemberLog
+from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.heard_peers import summarize_peers
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire.heartbeat import Frame
@@ -74,7 +74,7 @@ class LoopState:
     serials: tuple[tuple[int, int], ...]
     """The serial number of the last heartbeat to each peer."""
     heard: tuple[HeardFrame, ...]
-    log: MemberLog | None
+    log: RaftLogPosition | None
     log_in_use: bool
     log_led: bool
     watchdog_s: float
@@ -112,7 +112,7 @@ class SentinelLoop:
         self.resting = HeartbeatPauseTracker(node, self._excuse)
         self.peers: Mapping[int, tuple[str, ...]] = {}
         """The nodes, each with the networks on which this node can reach it."""
-        self.log: MemberLog | None = None
+        self.log: RaftLogPosition | None = None
         """The log position of this node's etcd member."""
         self.log_in_use = False
         self.log_led = False
@@ -203,7 +203,7 @@ class SentinelLoop:
         working = self.links.alive_networks(node, now)
         return working, self.exchange.large_packet_networks(node, working)
 
-    def set_member_log(self, log: MemberLog | None, now: float, *, in_use: bool, led: bool) -> None:
+    def set_member_log(self, log: RaftLogPosition | None, now: float, *, in_use: bool, led: bool) -> None:
         """Set the local etcd member's Raft log position for heartbeats. Send them now if its state has changed."""
         new = (log is None) != (self.log is None) or (in_use, led) != (self.log_in_use, self.log_led)
         self.log, self.log_in_use, self.log_led = log, in_use, led

@@ -20,7 +20,7 @@ from quorate.core.quorum.member_health import parse_fsync_metrics
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem
-from quorate.model.quorum.configuration import StorageKind
+from quorate.model.quorum.configuration import QuorumStorageKind
 from quorate.node.context import NodeContext
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_signer import CertificateSigner
@@ -134,7 +134,7 @@ class ApiContext:
         """Return the latest report of the sentinel."""
         return self._context.report
 
-    async def check_storage(self, kind: StorageKind, path: str) -> tuple[Problem, ...]:
+    async def check_storage(self, kind: QuorumStorageKind, path: str) -> tuple[Problem, ...]:
         """Check from this node whether a quorum storage is usable, and return all its problems."""
         file_paths = self._context.file_paths
         if kind == "witness":

@@ -12,10 +12,16 @@ from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffli
 from quorate.core.membership.versions import newer_properties
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue, replace
-from quorate.model.cluster.versions import RELEASE
-from quorate.model.resources.node_values import values_on
-from quorate.model.resources.probation import check_id_of
-from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
+from quorate.model.resources.node_values import effective_values
+from quorate.model.resources.probation import health_check_digest
+from quorate.model.resources.workload import (
+    EMPTY_RESOURCE_FLAGS,
+    STOPPED_STATES,
+    ResourceFlags,
+    ResourceSpec,
+    ResourceState,
+)
 from quorate.wire import host_channel as channel
 
 CONTROL_TIMEOUT_S: Final = 8.0
@@ -85,7 +91,7 @@ class HostConnection:
         self.previous_open: frozenset[str] = frozenset()
         """The previous `running` and `open_resources` while an inventory is processed; otherwise empty."""
         self._path = directory / f"{name}.sock"
-        self._release = RELEASE
+        self._release = PROTOCOL_RELEASE
         self._open_resources: set[str] = set()
         """The resources that are open in the host, online or not. The host is notified of their changes."""
         self._find_related_names = related_names
@@ -186,13 +192,13 @@ class HostConnection:
                 return  # the resource keeps running unchanged; the refused Open was only an update
             self._open_resources.discard(resource)
             if resource not in self._awaiting_online:
-                self._on_state(resource, *outcome, NO_FLAGS)
+                self._on_state(resource, *outcome, EMPTY_RESOURCE_FLAGS)
             else:
                 self._awaiting_online[resource] = outcome  # the next command may still bring an older instance online
         elif command == "online":
             outcome = self._awaiting_online.pop(resource, None) or outcome
             self.running -= {resource}
-            self._on_state(resource, *outcome, NO_FLAGS)
+            self._on_state(resource, *outcome, EMPTY_RESOURCE_FLAGS)
 
     def send(self, command: Command) -> None:
         """Send a command to the resource host. If disconnected, drop it; states are resynchronized on reconnect."""
@@ -331,7 +337,7 @@ def open_message(
         resource_id=spec.id,
         type_name=spec.type,
         name=spec.name,
-        properties=values_on(spec.properties, str(related_names.node_number)),
+        properties=effective_values(spec.properties, str(related_names.node_number)),
         looks_alive_poll_interval_ms=spec.looks_alive_poll_interval_ms,
         is_alive_poll_interval_ms=spec.is_alive_poll_interval_ms,
         pending_timeout_ms=spec.pending_timeout_ms,
@@ -344,7 +350,7 @@ def open_message(
         health_check_timeout_ms=spec.health_check_timeout_ms,
         health_check_failures=spec.health_check_failures,
         health_check_start_ms=spec.health_check_start_ms,
-        health_check_id=check_id_of(spec),
+        health_check_id=health_check_digest(spec),
         maintained=maintained,
         group_id=spec.group,
         group=related_names.group,

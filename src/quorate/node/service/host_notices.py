@@ -14,9 +14,9 @@ from quorate.core.group_run import UpdateSpec
 from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.resources.agents import is_agent
-from quorate.model.resources.clones import instance_id, instance_node, stored_id
-from quorate.model.resources.dependency import alternatives, providers
+from quorate.model.resources.agents import is_ocf_agent_type
+from quorate.model.resources.clones import instance_id, instance_node, strip_instance_suffix
+from quorate.model.resources.dependency import optional_dependencies, referenced_resources
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.decisions.outputs import SHARED_HOST
@@ -43,7 +43,7 @@ class HostNotifier:
         group = view.groups.get(spec.group)
         names = {
             other: view.resources[other].record.name if other in view.resources else other
-            for other in providers(spec.depends_on)
+            for other in referenced_resources(spec.depends_on)
         }
         owners = [view.nodes[node].record for node in possible_owner_nodes(view, spec)] if spec.is_replicated else []
         return RelatedNames(
@@ -52,10 +52,12 @@ class HostNotifier:
             view.cluster.record.name if view.cluster is not None else "",
             node_name(view, self._decisions.node),
             spec.id
-            in alternatives({own: one.depends_on for own, one in view.resources_of.get(spec.group, {}).items()}),
+            in optional_dependencies(
+                {own: one.depends_on for own, one in view.resources_of.get(spec.group, {}).items()}
+            ),
             node_number=self._decisions.node,
             replicas={owner.name: owner.fabric_address for owner in owners},
-            may_use_disk=not is_agent(spec.type) or may_use_disk(view, spec.group),
+            may_use_disk=not is_ocf_agent_type(spec.type) or may_use_disk(view, spec.group),
         )
 
     def node_name(self, node: int) -> str:
@@ -73,7 +75,7 @@ class HostNotifier:
             if known is not None:
                 self._known[resource] = known.record
                 self._send_spec(known.record)
-            elif stored_id(resource) in self._decisions.view.resources:
+            elif strip_instance_suffix(resource) in self._decisions.view.resources:
                 continue  # only the instance is gone, and may start again
             elif (previous := self._known.pop(resource, None)) is not None:
                 self._notify_deletion(previous)
@@ -85,7 +87,8 @@ class HostNotifier:
             if known is not None:
                 connection.send(UpdateSpec(self._decisions.spec_for_host(known.record)))
             elif (
-                resource not in connection.running and stored_id(resource) not in self._decisions.view.resources
+                resource not in connection.running
+                and strip_instance_suffix(resource) not in self._decisions.view.resources
             ):  # `HostConnections` terminates deleted resources that still run
                 connection.close(resource, deleted=True)
 
@@ -97,7 +100,7 @@ class HostNotifier:
             return
         specs = {key.removeprefix(keys.SPEC_RESOURCE) for key in touched if key.startswith(keys.SPEC_RESOURCE)}
         if any(key.endswith("/units") for key in touched) or (specs and specs & disk_resources(view)):
-            yield from (own for own, known in view.stored_resources.items() if is_agent(known.record.type))
+            yield from (own for own, known in view.stored_resources.items() if is_ocf_agent_type(known.record.type))
         for key in touched:
             if key.startswith(keys.SPEC_RESOURCE):
                 yield key.removeprefix(keys.SPEC_RESOURCE)
@@ -106,7 +109,7 @@ class HostNotifier:
             elif key.startswith(keys.SPEC_GROUP):
                 yield from view.resources_of.get(key.removeprefix(keys.SPEC_GROUP), {})
             elif key.startswith(keys.ASSIGNMENT) and instance_node(key) == self._decisions.node:
-                yield from view.resources_of.get(stored_id(key.removeprefix(keys.ASSIGNMENT)), {})
+                yield from view.resources_of.get(strip_instance_suffix(key.removeprefix(keys.ASSIGNMENT)), {})
 
     def _send_spec(self, spec: ResourceSpec) -> None:
         for connection in self._connections():

@@ -34,8 +34,8 @@ from quorate.core.replication.replica import (
     SealReplica,
 )
 from quorate.model.base import replace
-from quorate.model.resources.clones import instance_id, stored_id
-from quorate.model.resources.replication import ALONE, CommitQuorum
+from quorate.model.resources.clones import instance_id, strip_instance_suffix
+from quorate.model.resources.replication import PRIMARY_ONLY_QUORUM, CommitQuorum
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.decisions.outputs import SHARED_HOST, ReplicaOrder, host_of
@@ -199,7 +199,7 @@ class HostConnections:
         known = view.assignments.get(spec.group)
         number = known.record.number if known is not None else 0
 
-        def order(action: ReplicaAction, primary: int = 0, setting: CommitQuorum = ALONE) -> ReplicaStep:
+        def order(action: ReplicaAction, primary: int = 0, setting: CommitQuorum = PRIMARY_ONLY_QUORUM) -> ReplicaStep:
             source = view.nodes[primary].record if primary in view.nodes else None
             return ReplicaStep(
                 spec.id,
@@ -234,7 +234,9 @@ class HostConnections:
 
     def _adoption(self, spec: ResourceSpec, number: int) -> Adoption:
         record = self._decisions.view.replication[spec.id].record
-        return Adoption(number, record.adoption.folder if record.adoption else "", record.given_up, record.generation)
+        return Adoption(
+            number, record.adoption.directory if record.adoption else "", record.given_up, record.generation
+        )
 
     async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
         """Run a type-specific operation on a resource, and return its response."""
@@ -388,7 +390,7 @@ class HostConnections:
         view = self._decisions.view.resources
         specified = {resource for resource, known in view.items() if host_of(known.record) == host}
         # The instance of a node that was declared down has left the cache, but the daemon may still think that it runs.
-        specified |= {instance_id(stored_id(resource), self._decisions.node) for resource in specified}
+        specified |= {instance_id(strip_instance_suffix(resource), self._decisions.node) for resource in specified}
         connection = self._connections.get(host)  # there is no connection if the host was just stopped
         if connection is not None:
             had = connection.open_resources | connection.previous_open
@@ -435,7 +437,7 @@ class HostConnections:
             if resource not in self._decisions.view.resources and not self._group_of(resource):
                 # The resource was deleted while no daemon was running to stop it.
                 self._connections[host].close(
-                    resource, deleted=stored_id(resource) not in self._decisions.view.resources
+                    resource, deleted=strip_instance_suffix(resource) not in self._decisions.view.resources
                 )
         self.notifier.send_missed_changes(self._connections[host])
         self._undecided.clear()

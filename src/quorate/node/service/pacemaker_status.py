@@ -12,7 +12,7 @@ from xml.sax.saxutils import quoteattr
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
-from quorate.model.resources.agents import agent_instance
+from quorate.model.resources.agents import ocf_instance_name
 from quorate.model.resources.workload import ResourceSpec
 
 ROLES: Final = {"online": "Started", "stopping": "Started"}
@@ -77,7 +77,7 @@ def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstanc
 def _resource_xml(view: ClusterView, spec: ResourceSpec, instance: ResourceInstance) -> Iterator[str]:
     active = instance.node != 0
     yield (
-        f"<resource id={quoteattr(agent_instance(spec.id))} resource_agent={quoteattr(spec.type)} "
+        f"<resource id={quoteattr(ocf_instance_name(spec.id))} resource_agent={quoteattr(spec.type)} "
         f'role="{instance.role}" '
         f'active="{_xml_bool(active)}" orphaned="false" blocked="false" managed="true" '
         f'failed="{_xml_bool(instance.failed)}" nodes_running_on="{int(active)}">'

@@ -11,10 +11,10 @@ from quorate.core.membership.versions import functional_level, incompatibility_r
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model.base import LocalValue
-from quorate.model.cluster.versions import OWN_SOFTWARE
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.quorum.store_member import MemberStatus
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.config.settings import password_problem
 from quorate.node.context import NodeContext
 from quorate.node.keys.certificate_renewal import clock_problem
@@ -75,7 +75,7 @@ class NodeProblems(LocalValue):
         lost = lost_addresses(own.addresses, context.non_heartbeat_networks(), working_addresses())
         runs = "etcd" in context.processes
         voters = frozenset(spec.node for spec in nodes if spec.votes)
-        voters |= {QUORUM_VOTER} if context.quorum_spec.votes else set()
+        voters |= {QUORUM_RESOURCE_VOTER_ID} if context.quorum_spec.votes else set()
         remedy = store_outage_remedy(report, nodes, own, voters, missing_addresses=lost, member_is_running=runs)
         forcing = plan_force_quorum(
             own.node,
@@ -125,9 +125,12 @@ class NodeProblems(LocalValue):
         Such a node does not request admission, so the other nodes do not know its release.
         """
         view, name = self.context.view, self.context.own_spec().name
-        if functional_level(view) <= OWN_SOFTWARE.release:
+        if functional_level(view) <= LOCAL_SOFTWARE_INFO.release:
             return None
-        why, steps = incompatibility_reason(view, self.context.node, OWN_SOFTWARE), version_mismatch_remedy(view, name)
+        why, steps = (
+            incompatibility_reason(view, self.context.node, LOCAL_SOFTWARE_INFO),
+            version_mismatch_remedy(view, name),
+        )
         return error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps)
 
     def _taken_port(self) -> Problem | None:
@@ -136,5 +139,5 @@ class NodeProblems(LocalValue):
         if not ports.port or (known is not None and known.fails):
             return None  # the store already reports this problem to every node
         detail = port_in_use_message(ports.port, ports.program)
-        status = MemberStatus(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
+        status = EtcdMemberStatus(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
         return member_failure_error(own.name, status)

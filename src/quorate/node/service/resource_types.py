@@ -11,10 +11,10 @@ from quorate.adapters import systemd
 from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.files.path_uses import PATH_CHECK_TIMEOUT_S, USES_REJECTED_IF_UNSAFE, unsafe_path_error
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.registered_type import version_of
-from quorate.model.resources.replication import AGENT_TYPES
-from quorate.model.resources.resource_type import Manifest, Violation
-from quorate.model.resources.units import unit_of
+from quorate.model.resources.registered_type import code_digest
+from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
+from quorate.model.resources.resource_type import Manifest, PropertyRejection
+from quorate.model.resources.units import unit_name_of_type
 from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, needs_subprocess
 from quorate.resources.loading.custom_types import TypeUnusable, custom_type_names, read_manifest_of_code
 from quorate.runtime.disk_work import DiskExecutor
@@ -61,7 +61,7 @@ class InstalledTypes:
 
         In the event loop, only the cached result is available. In a thread, the code is read again.
         """
-        key = type_name, version_of(code.encode())
+        key = type_name, code_digest(code.encode())
         if not is_in_event_loop():
             try:
                 self._code_manifests[key] = read_manifest_of_code(type_name, code)
@@ -71,19 +71,19 @@ class InstalledTypes:
             raise TypeNotLoaded(type_name, code)
         return self._code_manifests[key]
 
-    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
         """Validate a resource's properties with its type. Return the violation, or None if they are valid.
 
         This may run an OCF agent, or inspect a systemd unit or paths.
         """
-        if unit := unit_of(type_name):
+        if unit := unit_name_of_type(type_name):
             return asyncio.run(_unit_violation(unit))
         if type_name == "scheduled_job":
             from quorate.resources.job_schedule import schedule_problem
 
             wrong = schedule_problem(str(values.get("schedule")), str(values.get("time_zone")))
             if wrong:
-                return Violation(reason=wrong, everywhere=True)
+                return PropertyRejection(reason=wrong, everywhere=True)
         if not is_agent(type_name):
             return _path_violation(self.find(type_name), values)
         from quorate.resources.ocf.agent import OcfAgent
@@ -96,7 +96,13 @@ class InstalledTypes:
 
     def names(self) -> tuple[str, ...]:
         """Return the names of all types, with only placeholder patterns for systemd units and OCF agents."""
-        return (*BUILT_IN, *custom_type_names(), "systemd:UNIT", "ocf:PROVIDER:AGENT", f"{AGENT_TYPES}PROVIDER:AGENT")
+        return (
+            *BUILT_IN,
+            *custom_type_names(),
+            "systemd:UNIT",
+            "ocf:PROVIDER:AGENT",
+            f"{REPLICATED_OCF_TYPE_PREFIX}PROVIDER:AGENT",
+        )
 
     def search(self, text: str) -> tuple[str, ...]:
         """Return the names of all installed types that contain `text`, including systemd units and OCF agents."""
@@ -109,25 +115,27 @@ class InstalledTypes:
         return tuple(name for name in names if text.casefold() in name.casefold())
 
 
-def _path_violation(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> Violation | None:
+def _path_violation(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
     definitions = manifest.properties if manifest is not None else ()
     refusal = asyncio.run(
         unsafe_path_error(definitions, values, USES_REJECTED_IF_UNSAFE, DiskExecutor("its disk", PATH_CHECK_TIMEOUT_S))
     )
-    return Violation(reason=refusal, everywhere=False) if refusal else None
+    return PropertyRejection(reason=refusal, everywhere=False) if refusal else None
 
 
-async def _unit_violation(unit: str) -> Violation | None:
+async def _unit_violation(unit: str) -> PropertyRejection | None:
     if not systemd.is_booted_with_systemd():
-        return Violation(reason="systemd does not run on this node", everywhere=False)
+        return PropertyRejection(reason="systemd does not run on this node", everywhere=False)
     try:
         status, form = await systemd.inspect_unit(unit)
     except systemd.SystemdFailed as problem:
-        return Violation(reason=str(problem), everywhere=False)
+        return PropertyRejection(reason=str(problem), everywhere=False)
     if not status.exists:
-        return Violation(reason=f"this node has no systemd unit {unit}", everywhere=False)
+        return PropertyRejection(reason=f"this node has no systemd unit {unit}", everywhere=False)
     if form.fault:
-        return Violation(reason=f"{unit} {form.fault}", everywhere=False)
+        return PropertyRejection(reason=f"{unit} {form.fault}", everywhere=False)
     if form.refusal:
-        return Violation(reason=form.refusal, everywhere=True)
-    return Violation(reason=form.needs_stop, everywhere=False, only_needs_proof=True) if form.needs_stop else None
+        return PropertyRejection(reason=form.refusal, everywhere=True)
+    return (
+        PropertyRejection(reason=form.needs_stop, everywhere=False, only_needs_proof=True) if form.needs_stop else None
+    )

@@ -14,7 +14,7 @@ from quorate.core.placement.choose import placement_violation
 from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import Put, guard
+from quorate.model.records import Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decisions.loop import DaemonDecisions
@@ -136,7 +136,7 @@ class Shutdown:
             previous = context.view.node_intent(context.node)
             intent = replace(previous, stopping=True, requested_at_s=context.wall_time_s())
             try:
-                await context.store.commit([guard(key, known)], [Put(key, encode(intent))])
+                await context.store.commit([unchanged_guard(key, known)], [Put(key, encode(intent))])
             except StoreError as problem:
                 log.retry(
                     "shutdown", detail=f"the cluster database cannot record yet that the node is stopping: {problem}"

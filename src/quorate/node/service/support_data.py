@@ -21,12 +21,12 @@ from typing import Final
 from quorate.control.execution.secret_values import SecretHolder, secret_associated_data
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
-from quorate.model.problems import Refused, error, quoted
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.units import unit_of
+from quorate.model.problems import Refused, error, quote_name
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.security.secret_mask import LONG_BYTES, SecretMask
-from quorate.model.security.secret_rule import secret_parts
+from quorate.model.security.secret_mask import MIN_SUBSTRING_MASK_BYTES, SecretMask
+from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.ports.worker import Worker
@@ -93,7 +93,7 @@ class SupportData:
 
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
         """Return a resource's newest lines from the daemon's log, and from its unit's journal."""
-        known = self._view.stored_resources.get(stored_id(request.resource))
+        known = self._view.stored_resources.get(strip_instance_suffix(request.resource))
         if known is None:
             return ResourceLog()
         return await self._worker.run(self._reader().resource_log, request, known.record)
@@ -115,7 +115,7 @@ class _Reader(LocalValue):
     def resource_log(self, request: ResourceLogRequest, resource: ResourceSpec) -> ResourceLog:
         maximum = min(max(request.limit, 1), MAX_LINES)
         found = list(itertools.islice(_logged_lines(self._paths.log, request), maximum))
-        if unit := unit_of(resource.type):
+        if unit := unit_name_of_type(resource.type):
             entries = _journal(unit, maximum, f"--since=@{(max(request.after_us, 0) + 1) / 1_000_000:.6f}")
             found += (LogLine(at_us=at_us, text=text) for at_us, text in entries)
         newest = sorted(found, key=lambda line: line.at_us)[-maximum:]
@@ -140,7 +140,7 @@ class _Reader(LocalValue):
 
     def read_log(self, request: LogRequest) -> LogPart:
         if request.name not in {log.name for log in self.logs()}:
-            raise Refused([error("log_unknown", where="name", name=quoted(request.name))])
+            raise Refused([error("log_unknown", where="name", name=quote_name(request.name))])
         if request.name == JOURNAL:
             entries = _own_journal(request.end, JOURNAL_ENTRIES)
             has_all = len(entries) < JOURNAL_ENTRIES
@@ -177,9 +177,9 @@ class _Reader(LocalValue):
                     )
                 except CannotDecrypt:
                     continue
-                found.update(secret_parts(value), secret_parts(value, has_names=isinstance(value, list)))
+                found.update(substrings_to_mask(value), substrings_to_mask(value, has_names=isinstance(value, list)))
         # A short secret would be found in times and addresses, and the gaps there would reveal it.
-        return SecretMask(part for part in found if len(part) >= LONG_BYTES)
+        return SecretMask(part for part in found if len(part) >= MIN_SUBSTRING_MASK_BYTES)
 
 
 def mask_secrets(text: str, secrets: SecretMask) -> str:

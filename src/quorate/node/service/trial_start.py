@@ -11,7 +11,7 @@ import sys
 from typing import Final
 
 from quorate.model.base import encode
-from quorate.model.cluster.versions import OWN_SOFTWARE
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.release_check import check_etcd_of_node
@@ -33,7 +33,7 @@ def main() -> int:
     if problems:
         sys.stderr.write("; ".join(f"{problem.what} ({problem.remedy})" for problem in problems) + "\n")
         return 1
-    sys.stdout.write(encode(OWN_SOFTWARE).decode() + "\n")
+    sys.stdout.write(encode(LOCAL_SOFTWARE_INFO).decode() + "\n")
     return 0
 
 

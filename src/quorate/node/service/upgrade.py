@@ -16,7 +16,7 @@ from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_
 from quorate.core.membership.versions import incompatibility_reason, software_of
 from quorate.files.path_rights import writable_file_problem
 from quorate.model.base import CorruptData, decode, replace
-from quorate.model.cluster.versions import Software
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -135,7 +135,7 @@ class UpgradeTask:
         """Dry-run the new release: it must import its code and read this node's files. Raises UpgradeRefused."""
         output = await _run(python, START_TIMEOUT_S, "quorate.node.service.trial_start")
         try:
-            offered = decode(output.splitlines()[-1], Software, "software")
+            offered = decode(output.splitlines()[-1], SoftwareInfo, "software")
         except (CorruptData, IndexError) as problem:
             raise UpgradeRefused(f"the next release does not say which release it is: {problem}") from problem
         if why := incompatibility_reason(self._context.view, self._context.node, offered):

@@ -15,7 +15,7 @@ from quorate.core.network.discovery import initial_networks
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.membership import CoordinatorRecord
-from quorate.model.records import Absent, Put, StoreSnapshot, WatchBatch, Write
+from quorate.model.records import KeyAbsent, Put, StoreSnapshot, WatchBatch, Write
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -59,7 +59,7 @@ class Watcher:
 
     async def _read_and_watch(self) -> None:
         store, sent_at = self._context.store, boot_time_s()
-        snapshot = await store.read(prefixes=keys.CACHED, timeout_s=self._timeout_s)
+        snapshot = await store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=self._timeout_s)
         self._timeout_s = READ_TIMEOUT_S
         if (schema := snapshot.get(keys.SCHEMA)) is None:
             await self.initialize_store()
@@ -117,10 +117,10 @@ class Watcher:
         writes: list[Write] = [Put(keys.SCHEMA, SCHEMA), Put(keys.SPEC_CLUSTER, encode(saved.cluster))]
         for spec in saved.nodes:
             writes.append(Put(f"{keys.SPEC_NODE}{spec.node}", encode(spec)))
-            writes.append(Put(keys.name("node", spec.name), str(spec.node).encode()))
+            writes.append(Put(keys.name_index_key("node", spec.name), str(spec.node).encode()))
         for network in initial_networks(saved.cluster, {}).values():  # the very first status must show them
             writes.append(Put(keys.SPEC_NETWORK + network.id, encode(network)))
-            writes.append(Put(keys.name("network", network.name), network.id.encode()))
+            writes.append(Put(keys.name_index_key("network", network.name), network.id.encode()))
         writes += [Put(keys.USER + key, encode(user)) for key, user in saved.users.items()]
         writes += [Put(key, value) for key, value in saved.core_group.items()]
-        await self._context.store.commit([Absent(keys.SCHEMA)], writes)
+        await self._context.store.commit([KeyAbsent(keys.SCHEMA)], writes)

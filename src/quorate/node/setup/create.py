@@ -27,12 +27,12 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
-from quorate.model.cluster.versions import RELEASE
-from quorate.model.common_properties.cluster import ADDRESS
-from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
+from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
+from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
 from quorate.model.records import Put
-from quorate.model.resources.properties import check_value
-from quorate.model.security.users import MAX_DAYS, UserCertificate
+from quorate.model.resources.properties import check_property_value
+from quorate.model.security.users import MAX_VALIDITY_DAYS, UserCertificate
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import issue_credentials, node_files
@@ -107,11 +107,11 @@ def create_cluster(
     progress.end(80)
     progress.start("write the files", options.node_name)
     install_node(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
-    users = pki.select_signing_ca(held.user_authorities, held.user_authority_key.encode())
+    users = pki.select_signing_ca(held.user_cas, held.user_ca_key.encode())
     administrator = pki.CertificateAndKey(
         pki.issue_user_certificate(users, own_request, record.name, record.expires_s), own_key
     )
-    warnings = _save_administrator(held.node_authorities, administrator, options.name, node)
+    warnings = _save_administrator(held.node_cas, administrator, options.name, node)
     progress.end(100)
     return saved, warnings
 
@@ -122,8 +122,8 @@ def _first_user() -> UserCertificate:
         name=ADMINISTRATOR,
         role="administrator",
         issued_at=format_rfc3339(now.timestamp()),
-        expires_s=int((now + dt.timedelta(days=MAX_DAYS)).timestamp()),
-        days=MAX_DAYS,
+        expires_s=int((now + dt.timedelta(days=MAX_VALIDITY_DAYS)).timestamp()),
+        days=MAX_VALIDITY_DAYS,
         author="cluster create",
     )
 
@@ -155,7 +155,7 @@ def option_problems(options: SetupOptions, nodes: Iterable[str]) -> list[Problem
     """Validate the cluster name, node names and IP options, without checking the machine. Return all problems."""
     problems = name_problems(options.name, "name")
     problems += [one for node in nodes for one in name_problems(node, f"node.{node}", host=True)]
-    problems += check_value(ADDRESS, options.address, "address") if options.address else []
+    problems += check_property_value(CLUSTER_ADDRESS_PROPERTY, options.address, "address") if options.address else []
     return problems + (_fabric_prefix(options, "", {})[1] if options.fabric else [])
 
 
@@ -184,7 +184,7 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
         networks={network: str(interface.network) for network, interface in interfaces.items()},
         client_networks={n: str(i.network) for n, i in everything.items() if n not in interfaces},
         fabric_prefix=prefix,
-        functional_level=RELEASE,
+        functional_level=PROTOCOL_RELEASE,
     )
     fabric = str(ipaddress.ip_network(prefix)[1]) if prefix else next(iter(addresses.values()))
     node = NodeSpec(
@@ -217,7 +217,9 @@ def _interfaces(
         try:
             interface = ipaddress.ip_interface(given)
         except ValueError:
-            problems.append(error("network_address_form", where=where, address=quoted(given), example="10.77.1.1/24"))
+            problems.append(
+                error("network_address_form", where=where, address=quote_name(given), example="10.77.1.1/24")
+            )
             continue
         if interface.network.prefixlen == interface.max_prefixlen:
             address, length = interface.ip, 24 if interface.version == 4 else 64
@@ -228,8 +230,8 @@ def _interfaces(
                     error(
                         "networks_overlap",
                         where=where,
-                        first=quoted(other),
-                        second=quoted(network),
+                        first=quote_name(other),
+                        second=quote_name(network),
                         first_subnet=known.network,
                         second_subnet=interface.network,
                     )
@@ -245,7 +247,7 @@ def _fabric_prefix(
         try:
             chosen = ipaddress.ip_network(options.fabric_prefix)
         except ValueError as problem:
-            given = quoted(options.fabric_prefix)
+            given = quote_name(options.fabric_prefix)
             return "", [error("fabric_prefix_form", where="fabric_prefix", given=given, problem=problem)]
     else:
         digest = hashlib.sha256(cluster_id.encode()).digest()
@@ -256,7 +258,7 @@ def _fabric_prefix(
             "fabric_overlaps",
             where="fabric_prefix",
             prefix=chosen,
-            network=quoted(network),
+            network=quote_name(network),
             subnet=interface.network,
         )
         for network, interface in interfaces.items()
@@ -272,7 +274,7 @@ def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> di
 
     etcd is not running yet, so they are saved in replica.json until the daemon first forms the cluster. Raises Refused.
     """
-    if problems := check_value(ADDRESS, address, "address"):
+    if problems := check_property_value(CLUSTER_ADDRESS_PROPERTY, address, "address"):
         raise Refused(problems)
     view = ClusterView().copy_with_writes(
         [(keys.SPEC_CLUSTER, encode(cluster)), (f"{keys.SPEC_NODE}{node.node}", encode(node))]

@@ -39,11 +39,11 @@ from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Refused, error
-from quorate.model.quorum.configuration import MEMBER_NAME, QUORUM_VOTER, ForcedQuorum
-from quorate.model.quorum.light_witness import next_record
-from quorate.model.records import Put, Unchanged, Write
+from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME, QUORUM_RESOURCE_VOTER_ID, ForcedQuorum
+from quorate.model.quorum.light_witness import next_witness_record
+from quorate.model.records import KeyUnchanged, Put, Write
 from quorate.node.config.identity import save_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
@@ -99,7 +99,7 @@ async def force_quorum(
             EtcdClient([plan.own.client_url], tls=tls_context(file_paths.pki)) as etcd_client,
         ):
             await _wait_for_leader(etcd_client, running)
-            report(f"the cluster database works with the data of {with_kind(plan.own.name)}")
+            report(f"the cluster database works with the data of {with_node_prefix(plan.own.name)}")
             await _remove_others(etcd_client, plan, report)
             view = await _record_result(etcd_client, plan, author=author, at=at)
         await in_thread(_prepare_start, file_paths, plan, view)
@@ -140,7 +140,7 @@ async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, re
         if previous is None and state_file.state.seen:
             raise Refused([error("light_witness_empty", path=spec.path)])
         claim = f"{node}-{secrets.token_hex(8)}"
-        record = next_record(previous, state_file.state.seen, cluster=cluster, holder=node, claim=claim)
+        record = next_witness_record(previous, state_file.state.seen, cluster=cluster, holder=node, claim=claim)
         won = await witness.swap(previous, record)
     except WitnessLost as lost:
         raise Refused([error("light_witness_silent", path=spec.path, problem=lost)]) from lost
@@ -148,7 +148,7 @@ async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, re
         raise Refused([error("light_witness_busy", path=spec.path)])
     await state_file.record_generation(record.generation)
     await state_file.record_swap(alone=True)
-    report(f"the light witness names {with_kind(plan.own.name)}, so a lost node that starts alone is blocked")
+    report(f"the light witness names {with_node_prefix(plan.own.name)}, so a lost node that starts alone is blocked")
 
 
 @contextlib.asynccontextmanager
@@ -298,7 +298,7 @@ async def _remove_others(etcd_client: EtcdClient, plan: ForceQuorumPlan, report:
                     if not others:
                         return
                     await etcd_client.remove_member(others[0].id)
-                    report(f"member {others[0].name or MEMBER_NAME} has lost its vote permanently")
+                    report(f"member {others[0].name or QUORUM_MEMBER_NAME} has lost its vote permanently")
                 except EtcdError:  # the removal of the leader causes an election
                     await asyncio.sleep(POLL_INTERVAL_S)
     except TimeoutError as problem:
@@ -315,7 +315,7 @@ async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, auth
     etcd = EtcdStore(etcd_client, generation=plan.identity.store_generation)
     store = PrefixedStore(etcd, key_prefix(plan.identity.cluster_id))
     try:
-        snapshot = await store.read(prefixes=keys.CACHED, timeout_s=10.0)
+        snapshot = await store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=10.0)
         view = ClusterView()
         view.reset(snapshot.position, snapshot.items)
         writes: list[Write] = []
@@ -336,7 +336,10 @@ async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, auth
                 )
                 # It may have stopped cleanly after this data was written, so this does not count as a node failure.
                 counted = replace(failures_of(view, node), last_counted=record.incarnation)
-                writes += [Put(keys.member(node), encode(down)), Put(f"{keys.NODE_FAILURES}{node}", encode(counted))]
+                writes += [
+                    Put(keys.member_key(node), encode(down)),
+                    Put(f"{keys.NODE_FAILURES}{node}", encode(counted)),
+                ]
         if plan.quorum_lost or plan.light_lost or view.quorum_spec.votes:
             previous = view.quorum_spec
             new_quorum_spec = replace(
@@ -348,12 +351,12 @@ async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, auth
             epoch = forced_epoch(max(coordinator.record.epoch, plan.saved_cluster.epoch), at_s)
             leader = CoordinatorRecord(node=coordinator.record.node, epoch=epoch)
             writes.append(Put(keys.COORDINATOR, encode(leader)))
-        lost = (*(spec.node for spec in plan.lost), *((QUORUM_VOTER,) if plan.quorum_lost else ()))
+        lost = (*(spec.node for spec in plan.lost), *((QUORUM_RESOURCE_VOTER_ID,) if plan.quorum_lost else ()))
         forced = ForcedQuorum(at=at, author=author, node=plan.own.node, without=lost, had_vote=bool(plan.own.votes))
-        writes.append(Put(keys.FORCED, encode(forced)))
-        guards = [Unchanged(keys.COORDINATOR, coordinator.revision)] if coordinator is not None else []
+        writes.append(Put(keys.FORCED_QUORUM, encode(forced)))
+        guards = [KeyUnchanged(keys.COORDINATOR, coordinator.revision)] if coordinator is not None else []
         committed = await store.commit(guards, writes, timeout_s=10.0)
-        snapshot = await store.read(prefixes=keys.CACHED, timeout_s=10.0)
+        snapshot = await store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=10.0)
     except StoreError as problem:
         raise Refused([error("forced_quorum_not_written", problem=problem)]) from problem
     if not committed.succeeded:

@@ -15,7 +15,7 @@ from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.quorum.configuration import LIGHT_KINDS
+from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import archived_directories, member_name, never_voted_file
@@ -77,7 +77,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorum
         problems.append(error("no_database_copy", where=str(data), node=identity.name))
     lost, quorum_lost, named = _lost(saved_cluster, identity, without)
     problems += named
-    light = saved_cluster.quorum.kind in LIGHT_KINDS
+    light = saved_cluster.quorum.kind in LIGHT_WITNESS_STORAGE_KINDS
     if not (lost or quorum_lost or seed or light or blocked_member_file(data).exists()):
         problems.append(error("nothing_to_force", node=identity.name))
     if problems or own is None:

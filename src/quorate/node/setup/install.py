@@ -17,7 +17,7 @@ from typing import Final
 from quorate.adapters.pki import write_pem_files
 from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue, encode
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.node.config import settings as node_settings
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, write_file
 from quorate.node.config.paths import FilePaths
@@ -114,7 +114,7 @@ def resolve_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict
     for name, port in given.items():
         key = PORTS.get(name)
         if key is None:
-            problems.append(error("port_unknown", where="port", name=quoted(name), names=", ".join(PORTS)))
+            problems.append(error("port_unknown", where="port", name=quote_name(name), names=", ".join(PORTS)))
         elif not 0 < port < 65536:
             problems.append(error("port_range", where=f"port.{name}", port=port))
         elif file_paths.settings.exists() and ports[key] != port:

@@ -19,8 +19,8 @@ from quorate.control.execution.names import name_problems
 from quorate.files import key_names
 from quorate.model.base import LocalValue
 from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
-from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
-from quorate.model.problems import Problem, Refused, error, has_errors, quoted
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE
+from quorate.model.problems import Problem, Refused, error, has_errors, quote_name
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
@@ -68,8 +68,8 @@ def join_cluster(file_paths: FilePaths, options: JoinOptions, enroll: Enroll) ->
         certificate_request=pki.create_csr(key, options.node_name).decode(),
         version=options.version,
         addresses=options.addresses,
-        release=RELEASE,
-        lowest_release=LOWEST_RELEASE,
+        release=PROTOCOL_RELEASE,
+        lowest_release=MIN_COMPATIBLE_RELEASE,
         etcd=check_etcd(load(file_paths.settings), may_be_missing=True).version,
         api_port=ports["api_port"],
         heartbeat_port=ports["heartbeat_port"],
@@ -104,7 +104,7 @@ def _address_syntax_problems(networks: Mapping[str, str]) -> list[Problem]:
         try:
             ipaddress.ip_interface(given)
         except ValueError:
-            where, address = f"network.{network}", quoted(given)
+            where, address = f"network.{network}", quote_name(given)
             problems.append(error("network_address_form", where=where, address=address, example="10.77.1.2/24"))
     return problems
 

@@ -19,9 +19,9 @@ from quorate.adapters import pki
 from quorate.control.execution.names import name_problems
 from quorate.core.authority.timings import PROFILES
 from quorate.files import key_names
-from quorate.model.cluster.versions import RELEASE
-from quorate.model.problems import Problem, Refused, error, quoted
-from quorate.model.quorum.witness_host import WitnessRecord, WitnessRequest, WitnessResponse
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
+from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.quorum.witness_host import WitnessHostState, WitnessJoinRequest, WitnessJoinResponse
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd
@@ -34,7 +34,7 @@ FIRST_PORT: Final = 7422
 
 _CLUSTER_ID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
-Enroll = Callable[[JoinToken, WitnessRequest], WitnessResponse]
+Enroll = Callable[[JoinToken, WitnessJoinRequest], WitnessJoinResponse]
 
 
 def join_as_witness(
@@ -46,7 +46,7 @@ def join_as_witness(
     enroll: Enroll,
     *,
     check: bool = True,
-) -> WitnessRecord:
+) -> WitnessHostState:
     """Join a cluster as a witness host. Raises Refused with all problems; errors of `enroll` propagate."""
     problems = name_problems(name, "name", host=True) + (_address_problems(address) if check else [])
     peer_port = port if port is not None else _free_port(file_paths)
@@ -58,13 +58,13 @@ def join_as_witness(
         raise Refused(problems)
     directory = witness_root(file_paths) / f"joining-{hashlib.sha256(token.secret).hexdigest()[:12]}"
     key = load_or_create_key(directory)
-    request = WitnessRequest(
+    request = WitnessJoinRequest(
         secret=token.secret.hex(),
         name=name,
         address=address,
         peer_port=peer_port,
         certificate_request=pki.create_csr(key, name).decode(),
-        release=RELEASE,
+        release=PROTOCOL_RELEASE,
         etcd=etcd.version,
         time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
@@ -78,15 +78,17 @@ def join_as_witness(
     return record
 
 
-def _response_problems(response: WitnessResponse) -> list[Problem]:
+def _response_problems(response: WitnessJoinResponse) -> list[Problem]:
     """Validate the join response: the cluster ID becomes a directory name, and the cluster name is logged."""
     good = _CLUSTER_ID.fullmatch(response.cluster_id) and response.profile in PROFILES
     if good and not name_problems(response.cluster_name, "cluster_name"):
         return []
-    return [error("witness_answer_invalid", cluster=quoted(response.cluster_name))]
+    return [error("witness_answer_invalid", cluster=quote_name(response.cluster_name))]
 
 
-def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessResponse, key: bytes) -> WitnessRecord:
+def _install(
+    file_paths: FilePaths, request: WitnessJoinRequest, response: WitnessJoinResponse, key: bytes
+) -> WitnessHostState:
     if not pki.certificate_matches_key(response.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
     if problems := _response_problems(response):
@@ -103,7 +105,7 @@ def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessRe
             key_names.NODE_KEY_FILE: key,
         },
     )
-    record = WitnessRecord(
+    record = WitnessHostState(
         cluster_id=response.cluster_id,
         cluster_name=response.cluster_name,
         profile=response.profile,
@@ -121,7 +123,7 @@ def _address_problems(address: str) -> list[Problem]:
     try:
         family = socket.AF_INET6 if ipaddress.ip_address(address).version == 6 else socket.AF_INET
     except ValueError:
-        return [error("witness_address_form", where="address", address=quoted(address))]
+        return [error("witness_address_form", where="address", address=quote_name(address))]
     with socket.socket(family, socket.SOCK_STREAM) as probe:
         try:
             probe.bind((address, 0))

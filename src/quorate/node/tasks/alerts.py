@@ -26,10 +26,10 @@ from quorate.core.alerts.cluster_alerts import (
 from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
-from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem
-from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
+from quorate.model.records import Delete, Guard, KeyUnchanged, Put, Write, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.alerts import AlertMessage, AlertSender
@@ -130,13 +130,14 @@ class AlertTask:
         self._next_check_s = now_s + min(took_s / MAX_DUTY_CYCLE, IDLE_INTERVAL_S)
         wall_s = self._context.wall_time_s()
         found = self._watch.update(
-            self._view, problems, wall_s, lambda: create_change_id(wall_s, self._entropy(RANDOM_BYTES))
+            self._view, problems, wall_s, lambda: create_change_id(wall_s, self._entropy(ULID_RANDOM_BYTES))
         )
         for alert in found:
             known = self._view.alerts.get(alert.id)
             if await self._record(alert, known) is not None:
                 log.info(
-                    "alert", detail=f"{'ended' if alert.ended_s and alert.lasts else alert.severity}: {alert.what}"
+                    "alert",
+                    detail=f"{'ended' if alert.ended_s and alert.is_resolvable else alert.severity}: {alert.what}",
                 )
         return bool(found)
 
@@ -183,7 +184,10 @@ class AlertTask:
         coordinator = self._view.authority.coordinator
         if coordinator is None:
             return None
-        guards: list[Guard] = [Unchanged(keys.COORDINATOR, coordinator.revision), guard(keys.ALERT + alert.id, known)]
+        guards: list[Guard] = [
+            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+            unchanged_guard(keys.ALERT + alert.id, known),
+        ]
         surplus = alerts_to_prune(self._view) if known is None else []
         writes: list[Write] = [
             Put(keys.ALERT + alert.id, encode(alert)),
@@ -215,7 +219,7 @@ def cluster_name(context: NodeContext) -> str:
 def build_message(cluster: str, alert: Alert, phase: NotificationPhase) -> AlertMessage:
     """Build the message that notifies a receiver of an alert."""
     has_ended = phase == "ended"
-    what = alert.what if has_ended else alert.whole_text
+    what = alert.what if has_ended else alert.full_text
     summary = f"ended: {what}" if has_ended else f"{alert.severity}: {what}"
     return AlertMessage(
         id=alert.id,

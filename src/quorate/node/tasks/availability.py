@@ -16,8 +16,8 @@ from quorate.core.incidents.availability import COORDINATOR_ALIVE_INTERVAL_S, av
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
-from quorate.model.monitoring.availability import GroupAvailability, LastCoordinator
-from quorate.model.records import Delete, Put, Unchanged, Write
+from quorate.model.monitoring.availability import CoordinatorActivity, GroupAvailability
+from quorate.model.records import Delete, KeyUnchanged, Put, Write
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -36,7 +36,7 @@ class AvailabilityTask:
         self._known: dict[str, GroupAvailability] = {}
         self._known_of_epoch = 0
         """The epoch of the coordinator for which `_known` is valid; 0 if the records must be read again."""
-        self._last = LastCoordinator(at_s=0.0)
+        self._last = CoordinatorActivity(at_s=0.0)
 
     def on_change(self, changed: Collection[str] | None) -> None:
         """Update the tracked group outages after a cache update. `changed` is None if any key may have changed."""
@@ -67,13 +67,13 @@ class AvailabilityTask:
         writes = list[Write]()
         stopping = all(self._view.node_intent(node).stopping for node in self._view.authority.up())
         if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < COORDINATOR_ALIVE_INTERVAL_S:
-            self._last = LastCoordinator(at_s=wall_s, stopping=stopping)
-            writes.append(Put(keys.LAST_COORDINATOR, encode(self._last)))
+            self._last = CoordinatorActivity(at_s=wall_s, stopping=stopping)
+            writes.append(Put(keys.COORDINATOR_ACTIVITY, encode(self._last)))
         for group, record in made.items():
             key = keys.AVAILABILITY + group
             writes.append(Put(key, encode(record)) if record is not None else Delete(key))
         for first in range(0, len(writes), BATCH_SIZE):
-            guards = (Unchanged(keys.COORDINATOR, coordinator.revision),)
+            guards = (KeyUnchanged(keys.COORDINATOR, coordinator.revision),)
             if not (await self._context.store.commit(guards, writes[first : first + BATCH_SIZE])).succeeded:
                 self._known_of_epoch = 0
                 return
@@ -81,13 +81,13 @@ class AvailabilityTask:
 
     async def _read(self, wall_s: float) -> None:
         snapshot = await self._context.store.read(
-            keys=(keys.LAST_COORDINATOR,), prefixes=(keys.AVAILABILITY,), timeout_s=READ_TIMEOUT_S
+            keys=(keys.COORDINATOR_ACTIVITY,), prefixes=(keys.AVAILABILITY,), timeout_s=READ_TIMEOUT_S
         )
         self._known, last = {}, None
         for item in snapshot.items:
             try:
-                if item.key == keys.LAST_COORDINATOR:
-                    last = decode(item.value, LastCoordinator, item.key)
+                if item.key == keys.COORDINATOR_ACTIVITY:
+                    last = decode(item.value, CoordinatorActivity, item.key)
                 else:
                     group = item.key.removeprefix(keys.AVAILABILITY)
                     self._known[group] = decode(item.value, GroupAvailability, item.key)

@@ -25,7 +25,7 @@ from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupStatus
 from quorate.model.base import encode, replace
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.records import Guard, Put, Unchanged, guard
+from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -74,10 +74,10 @@ class BackupTask:
         elif unrecorded is None:
             return
         guards: list[Guard] = [
-            Unchanged(keys.COORDINATOR, coordinator.revision),
-            guard(keys.BACKUP, previous),
+            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
+            unchanged_guard(keys.BACKUP_STATUS, previous),
         ]
-        await self._store.commit(guards, [Put(keys.BACKUP, encode(status))])
+        await self._store.commit(guards, [Put(keys.BACKUP_STATUS, encode(status))])
 
     async def _back_up(self, cluster: ClusterSpec, status: BackupStatus, now_s: float) -> BackupStatus:
         directory = Path(cluster.backup_folder)

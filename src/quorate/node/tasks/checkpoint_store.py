@@ -15,10 +15,10 @@ from typing import Final, Literal
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
+from quorate.model.backup.checkpoint import CHECKPOINT_CHUNK_BYTES, CheckpointState
 from quorate.model.base import CorruptData, LocalValue, decode, encode, replace
-from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
-from quorate.model.resources.clones import stored_id
+from quorate.model.records import Delete, Guard, KeyUnchanged, Put, Write, unchanged_guard
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.ports.store import Store
 
 READ_TIMEOUT_S: Final = 5.0
@@ -39,7 +39,7 @@ async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str
 
     Raises StoreUnavailable, StoreAlarm, CorruptData.
     """
-    key = keys.checkpoint(resource, checkpoint_id)
+    key = keys.checkpoint_key(resource, checkpoint_id)
     snapshot = await store.read(
         keys=(key,), prefixes=(f"{keys.CHECKPOINT_DATA}{resource}/{checkpoint_id}/",), timeout_s=READ_TIMEOUT_S
     )
@@ -49,7 +49,7 @@ async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str
     state = decode(item.value, CheckpointState, key)
     parts = list[bytes]()
     for number in range(state.chunks):
-        chunk = snapshot.get(keys.checkpoint_chunk(resource, checkpoint_id, state.slot, number))
+        chunk = snapshot.get(keys.checkpoint_chunk_key(resource, checkpoint_id, state.slot, number))
         if chunk is None:
             raise CorruptData(key, f"part {number + 1} of {state.chunks} is missing")
         parts.append(chunk.value)
@@ -69,9 +69,9 @@ def owner_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ..
     if assignment.record.incarnation != member.record.incarnation:
         return None
     return (
-        Unchanged(keys.member(node), member.revision),
-        Unchanged(keys.ASSIGNMENT + spec.record.group, assignment.revision),
-        Unchanged(keys.SPEC_RESOURCE + stored_id(resource), spec.revision),
+        KeyUnchanged(keys.member_key(node), member.revision),
+        KeyUnchanged(keys.ASSIGNMENT + spec.record.group, assignment.revision),
+        KeyUnchanged(keys.SPEC_RESOURCE + strip_instance_suffix(resource), spec.revision),
     )
 
 
@@ -99,12 +99,12 @@ class CheckpointWriter:
         guards = owner_guards(self._view, self._node, resource)
         if guards is None:
             return None
-        chunks = [content[at : at + CHUNK_BYTES] for at in range(0, len(content), CHUNK_BYTES)]
+        chunks = [content[at : at + CHECKPOINT_CHUNK_BYTES] for at in range(0, len(content), CHECKPOINT_CHUNK_BYTES)]
         before = previous.record if previous is not None else CheckpointState()
         slot: Literal["a", "b"] = "b" if before.slot == "a" and before.chunks else "a"
 
         def put(number: int) -> Put:
-            return Put(keys.checkpoint_chunk(resource, checkpoint_id, slot, number), chunks[number])
+            return Put(keys.checkpoint_chunk_key(resource, checkpoint_id, slot, number), chunks[number])
 
         if len(chunks) > 1:
             previous = await self._update_record(
@@ -118,7 +118,7 @@ class CheckpointWriter:
                     return None
         state = replace(wanted, slot=slot, chunks=len(chunks), size_bytes=len(content), begun_chunks=before.max_chunks)
         deletions = [
-            Delete(keys.checkpoint_chunk(resource, checkpoint_id, before.slot, n)) for n in range(before.chunks)
+            Delete(keys.checkpoint_chunk_key(resource, checkpoint_id, before.slot, n)) for n in range(before.chunks)
         ]
         return await self._commit(resource, checkpoint_id, previous, state, [put(0), *deletions])
 
@@ -157,7 +157,7 @@ class CheckpointWriter:
         guards = owner_guards(self._view, self._node, resource)
         if guards is None:
             return None
-        key = keys.checkpoint(resource, checkpoint_id)
-        current: Guard = guard(key, previous)
+        key = keys.checkpoint_key(resource, checkpoint_id)
+        current: Guard = unchanged_guard(key, previous)
         done = await self._store.commit((*guards, current), (Put(key, encode(state)), *more), timeout_s=WRITE_TIMEOUT_S)
         return Versioned(state, done.position.revision) if done.succeeded else None

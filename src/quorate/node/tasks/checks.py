@@ -11,7 +11,7 @@ from quorate.core.eligibility.check_evaluator import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.checks import CheckReport, CheckSpec
-from quorate.model.records import Delete, Put, Unchanged, WatchBatch, guard
+from quorate.model.records import Delete, KeyUnchanged, Put, WatchBatch, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.check_targets import CheckTargets
@@ -79,10 +79,10 @@ class CheckTask:
     async def _write(self, name: str, spec: Versioned[CheckSpec] | None, result: CheckReport | None) -> None:
         """Write a check's result, or delete it if None. A failed write is repeated after the check's next run."""
         node, own = self._context.node, name.casefold()
-        member, key = self._context.view.authority.members.get(node), keys.status_check(node, own)
+        member, key = self._context.view.authority.members.get(node), keys.check_status_key(node, own)
         if member is None:
             return
-        guards = (Unchanged(keys.member(node), member.revision), guard(keys.SPEC_CHECK + own, spec))
+        guards = (KeyUnchanged(keys.member_key(node), member.revision), unchanged_guard(keys.SPEC_CHECK + own, spec))
         try:
             await self._context.store.commit(guards, [Delete(key) if result is None else Put(key, encode(result))])
         except StoreError as problem:

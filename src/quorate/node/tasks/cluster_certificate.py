@@ -14,8 +14,8 @@ from quorate.control.cluster.certificate import build_certificate_record, needs_
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.records import Put, Unchanged, guard
-from quorate.model.security.cluster_certificate import BINDING
+from quorate.model.records import KeyUnchanged, Put, unchanged_guard
+from quorate.model.security.cluster_certificate import CERTIFICATE_ASSOCIATED_DATA
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -38,7 +38,7 @@ class ClusterCertificateTask:
         self._context = context
         self._secret_keys = secret_keys
         self._use = use
-        watched = (keys.SPEC_RESOURCE, keys.CLUSTER_CERTIFICATE, keys.KEY_CHANGE, keys.COORDINATOR)
+        watched = (keys.SPEC_RESOURCE, keys.CLUSTER_CERTIFICATE, keys.KEY_ROTATION, keys.COORDINATOR)
         self.wake = Waker(watched, CHECK_INTERVAL_S)
         self._used_revision = 0
 
@@ -65,7 +65,7 @@ class ClusterCertificateTask:
             self._use(())
             return
         if known.revision != self._used_revision:
-            key = str(self._secret_keys.open(known.record.key, BINDING))
+            key = str(self._secret_keys.open(known.record.key, CERTIFICATE_ASSOCIATED_DATA))
             paths = self._context.file_paths
             await in_thread(write_file, paths.cluster_key, key.encode())
             await in_thread(write_file, paths.cluster_certificate, known.record.certificate.encode())
@@ -80,8 +80,8 @@ class ClusterCertificateTask:
         certificate, key = await in_thread(sign_for_cluster, directory, subject_alt_names(view))
         made = build_certificate_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
         guards = (
-            Unchanged(keys.COORDINATOR, coordinator_revision),
-            guard(keys.CLUSTER_CERTIFICATE, view.cluster_certificate),
+            KeyUnchanged(keys.COORDINATOR, coordinator_revision),
+            unchanged_guard(keys.CLUSTER_CERTIFICATE, view.cluster_certificate),
         )
         if (await self._context.store.commit(guards, [Put(keys.CLUSTER_CERTIFICATE, encode(made))])).succeeded:
             log.info("cluster certificate", detail=f"a new certificate is valid for {', '.join(made.names)}")

@@ -19,7 +19,7 @@ from quorate.adapters.etcd.messages import Member, StatusResponse
 from quorate.adapters.etcd.program import QUOTA_BACKEND_BYTES
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.configuration import MEMBER_NAME
+from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -71,7 +71,7 @@ def corruption_problem(name: str) -> Problem:
 
     The quorum resource's member gets a different error: no node can rebuild it, so an operator must reconfigure it.
     """
-    if name == MEMBER_NAME:
+    if name == QUORUM_MEMBER_NAME:
         return error("quorum_member_corrupt")
     return error("store_corrupt", member=name, node=name.removeprefix("node-"))
 

@@ -16,7 +16,7 @@ from quorate.adapters import disk_ids
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Problem, error
-from quorate.model.records import Absent, Guard, Put, Unchanged
+from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
@@ -84,8 +84,8 @@ async def _read(store: Store) -> tuple[dict[str, str], Guard]:
     key = keys.DISK_CLAIMS
     item = (await store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)).get(key)
     if item is None:
-        return {}, Absent(key)
-    return decode(item.value, DiskClaims, key).users, Unchanged(key, item.mod_revision)
+        return {}, KeyAbsent(key)
+    return decode(item.value, DiskClaims, key).users, KeyUnchanged(key, item.mod_revision)
 
 
 async def _names(store: Store, users: Mapping[str, str], name_of: Callable[[ResourceSpec], str]) -> dict[str, str]:

@@ -16,7 +16,7 @@ from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.files.mounts import is_network_source
 from quorate.model.base import replace
-from quorate.model.quorum.store_member import FullDisk
+from quorate.model.quorum.store_member import NearlyFullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
@@ -36,7 +36,7 @@ DISK_TIMEOUT_S: Final = 2.0
 
 def full_disks(
     directories: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = ENOUGH_BYTES
-) -> tuple[FullDisk, ...]:
+) -> tuple[NearlyFullDisk, ...]:
     """Return the nearly full file systems that contain `directories`, each named by the first such directory.
 
     Directories in `warned` already have a warning, and get a lower threshold. Usage is computed as by df(1).
@@ -50,7 +50,9 @@ def full_disks(
             if device not in seen and max(space, inodes) >= (
                 CLEAR_PERCENT if str(directory) in warned else WARN_PERCENT
             ):
-                found.append(FullDisk(folder=str(directory), percent=max(space, inodes), of_inodes=inodes > space))
+                found.append(
+                    NearlyFullDisk(directory=str(directory), percent=max(space, inodes), of_inodes=inodes > space)
+                )
             seen.add(device)
     return tuple(found)
 
@@ -84,7 +86,7 @@ class DiskSpaceTask:
     def __init__(self, context: NodeContext, types: Callable[[], TypeCatalogue]) -> None:
         self._context, self._types = context, types
         self._work: dict[tuple[Path, ...], DiskExecutor] = {}
-        self.full: tuple[FullDisk, ...] = ()
+        self.full: tuple[NearlyFullDisk, ...] = ()
 
     async def run(self) -> None:
         """Check the disks every `CHECK_INTERVAL_S`. Never returns."""
@@ -107,12 +109,12 @@ class DiskSpaceTask:
             or (spec.group in owned and resource_status(view, spec).state == "online")
         ]
 
-    async def _check(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
+    async def _check(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[NearlyFullDisk]:
         """If a disk hangs, it blocks only one thread, and its previous result is returned."""
-        before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in directories]
+        before = [disk for disk in self.full if disk.resource == resource and Path(disk.directory) in directories]
         work = self._work.setdefault(directories, DiskExecutor(str(directories[0]), DISK_TIMEOUT_S))
         try:
-            found = await work.run(lambda: full_disks(directories, [disk.folder for disk in before], enough_bytes))
+            found = await work.run(lambda: full_disks(directories, [disk.directory for disk in before], enough_bytes))
         except DiskNotResponding:
             return before
         del self._work[directories]

@@ -28,8 +28,8 @@ from quorate.model.base import encode, replace
 from quorate.model.cluster.drills import Drill
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.cluster.nodes import NodeIntent
-from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
-from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
+from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
+from quorate.model.records import Delete, Guard, KeyUnchanged, Put, Write, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -84,7 +84,7 @@ class DrillTask:
             return
         known = self._view.drills[drill.id]
         noted = Put(keys.DRILL + drill.id, encode(replace(drill, carried_out=True)))
-        if (await self._context.store.commit([guard(noted.key, known)], [noted])).succeeded:
+        if (await self._context.store.commit([unchanged_guard(noted.key, known)], [noted])).succeeded:
             duration_s = 2 * self._context.timings.takeover_bound_s + ISOLATION_MARGIN_S
             self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
 
@@ -120,11 +120,11 @@ class DrillTask:
         if coordinator is None:
             return False
         key = keys.DRILL + drill.id
-        guards: list[Guard] = [Unchanged(keys.COORDINATOR, coordinator.revision), guard(key, known)]
+        guards: list[Guard] = [KeyUnchanged(keys.COORDINATOR, coordinator.revision), unchanged_guard(key, known)]
         writes: list[Write] = [Put(key, encode(drill))]
         if intent is not None:
             own = f"{keys.INTENT_NODE}{drill.node}"
-            guards.append(guard(own, self._view.node_intents.get(drill.node)))
+            guards.append(unchanged_guard(own, self._view.node_intents.get(drill.node)))
             writes.append(Put(own, encode(intent)))
         if known is None:  # a scheduled drill, for which nobody has sent a command
             writes.append(Put(keys.AUDIT + drill.id, encode(self._audit_record(drill))))
@@ -147,7 +147,7 @@ class DrillTask:
         node = next_scheduled_drill_node(self._view, decision_time_at(self._view, wall_s, {}).hour, wall_s)
         if not node:
             return
-        own = create_change_id(wall_s, os.urandom(RANDOM_BYTES))
+        own = create_change_id(wall_s, os.urandom(ULID_RANDOM_BYTES))
         kind = self._view.cluster_spec.drill_kind
         drill = Drill(id=own, kind=kind, node=node, author="schedule", requested_s=wall_s)
         why = await self._violations(drill, wall_s)

@@ -12,7 +12,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
 from quorate.core.membership.eviction_steps import EvictionCommit, EvictionWait, next_eviction_step
 from quorate.model import keys
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -75,7 +75,7 @@ class EvictionTask:
                 committed = await self._store.commit(guards, writes)
                 if removes and committed.succeeded:
                     self._sweeps = SWEEPS
-                    log.info("eviction", detail=f"{with_kind(known.record.name)} was evicted")
+                    log.info("eviction", detail=f"{with_node_prefix(known.record.name)} was evicted")
 
     async def _sweep(self, members: tuple[Member, ...]) -> None:
         listed = {known.record.peer_url for known in self._view.nodes.values()}

@@ -34,7 +34,7 @@ from quorate.model import keys
 from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.fencing import AgentResult, FenceAgents
@@ -136,7 +136,7 @@ class FencingTask:
             if target.suspicion
             else "groups that require more proof than an expired lease must wait"
         )
-        log.info("fencing", detail=f"no fence device confirmed that {with_kind(name)} is off; {rest}")
+        log.info("fencing", detail=f"no fence device confirmed that {with_node_prefix(name)} is off; {rest}")
         return False
 
     async def _try_level(self, target: FenceTarget, level: FenceLevel) -> bool:
@@ -157,7 +157,7 @@ class FencingTask:
 
         The cache is not enough: after a stall it is stale, and this node could fence one that came back long ago.
         """
-        key = keys.member(target.node)
+        key = keys.member_key(target.node)
         try:
             item = (await self._store.read(keys=[key])).get(key)
             record = decode(item.value, MemberRecord, key) if item is not None else None

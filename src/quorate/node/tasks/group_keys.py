@@ -18,9 +18,9 @@ from quorate.core.programs.group_data import apply_attribute_write, apply_key_wr
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import MutableState, encode
-from quorate.model.problems import Problem, error, quoted
-from quorate.model.records import Absent, Guard, Put, Unchanged
-from quorate.model.resources.clones import stored_id
+from quorate.model.problems import Problem, error, quote_name
+from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.group_data import GroupData, StoredValue, read_group_data
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
@@ -55,8 +55,8 @@ def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, .
     spec, member = view.resources.get(resource), view.authority.up().get(node)
     if spec is None or member is None:
         return None
-    return Unchanged(keys.member(node), member.revision), Unchanged(
-        keys.SPEC_RESOURCE + stored_id(resource), spec.revision
+    return KeyUnchanged(keys.member_key(node), member.revision), KeyUnchanged(
+        keys.SPEC_RESOURCE + strip_instance_suffix(resource), spec.revision
     )
 
 
@@ -87,7 +87,7 @@ class GroupKeys:
         if request.sender == "type":
             return await self._handle_type_request(resource, request, request_id)
         if name.startswith(PREVIOUS_PREFIXES):
-            return error_response(403, error("group_key_reserved", key=quoted(name)))
+            return error_response(403, error("group_key_reserved", key=quote_name(name)))
         key = keys.GROUP_DATA + group
         match request.method:
             case "GET" if request.path == KEYS_PATH:
@@ -112,7 +112,7 @@ class GroupKeys:
                 return error_response(405, error("program_path_unknown", method=method, path=request.path))
 
     async def _handle_type_request(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        own, name = keys.STORED_VALUES + resource, request.path.removeprefix(KEY_PREFIX)
+        own, name = keys.RESOURCE_DATA + resource, request.path.removeprefix(KEY_PREFIX)
         if request.method == "GET":
             return _value_response(name, (await self._read(own))[0].keys.get(name))
         value = request.body if request.method == "PUT" else None
@@ -138,16 +138,16 @@ class GroupKeys:
         up = {node: known.record.incarnation for node, known in view.authority.up().items()}
         attribute = request.path.removeprefix(ATTRIBUTES_PATH)
         if (node_name and node is None) or (lifetime == "reboot" and number not in up):
-            return error_response(404, error("node_attribute_unknown", attribute=quoted(attribute)))
+            return error_response(404, error("node_attribute_unknown", attribute=quote_name(attribute)))
         incarnation = up[number] if lifetime == "reboot" else ""
         place, key = keys.GROUP_DATA + view.resources[resource].record.group, f"{number}/{lifetime}/{attribute}"
         if request.method == "GET":
             known = (await self._read(place))[0].attributes.get(key)
             if known is None or known.incarnation != incarnation:
-                return error_response(404, error("node_attribute_unknown", attribute=quoted(attribute)))
+                return error_response(404, error("node_attribute_unknown", attribute=quote_name(attribute)))
             return ProgramAnswer(body=known.value.encode())
         if is_standby and number != self._context.node:
-            return error_response(403, error("node_attribute_of_primary", attribute=quoted(attribute)))
+            return error_response(403, error("node_attribute_of_primary", attribute=quote_name(attribute)))
         value = request.body.decode(errors="replace") if request.method == "PUT" else None
 
         def change(data: GroupData) -> GroupData | Problem:
@@ -187,7 +187,7 @@ class GroupKeys:
             size_bytes = len(encode(written.attributes) if writer == "agent" else record)
             if not self._rates.setdefault((writer, key), _RateLimiter()).allows(size_bytes, boot_time_s()):
                 return error_response(429, error("group_keys_too_often"))
-            unchanged = Unchanged(key, revision) if revision is not None else Absent(key)
+            unchanged = KeyUnchanged(key, revision) if revision is not None else KeyAbsent(key)
             try:
                 done = await self._context.store.commit(
                     (*guards, unchanged), [Put(key, record)], timeout_s=STORE_TIMEOUT_S

@@ -20,7 +20,7 @@ from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.monitoring.incident import incident_sort_key
-from quorate.model.records import Delete, Put, Unchanged, Write, guard
+from quorate.model.records import Delete, KeyUnchanged, Put, Write, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -84,7 +84,7 @@ class IncidentTask:
         for incident in tuple(self._recorder.ended.values()):
             made = replace(incident, recorded_by=self._context.node)
             if await self._write_record(keys.INCIDENT + incident.id, made, None, self._surplus_incidents()):
-                log.info("incident", detail=incident.sentence)
+                log.info("incident", detail=incident.summary)
                 groups = len(incident.groups) + incident.more_groups
                 self._context.measurements.count_failovers(incident.cause, groups, incident.durations)
         for revision, moves in tuple(self._moves.ended.items()):
@@ -99,7 +99,7 @@ class IncidentTask:
         coordinator = self._view.authority.coordinator
         if coordinator is None or not self._context.leads():
             return False
-        guards = (Unchanged(keys.COORDINATOR, coordinator.revision), guard(key, known))
+        guards = (KeyUnchanged(keys.COORDINATOR, coordinator.revision), unchanged_guard(key, known))
         writes: list[Write] = [Put(key, encode(made)), *map(Delete, surplus)]
         return (await self._store.commit(guards, writes)).succeeded
 

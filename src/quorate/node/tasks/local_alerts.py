@@ -25,7 +25,7 @@ from quorate.core.alerts.local_alerts import (
 )
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, Severity, error
 from quorate.node.config.identity import write_file
@@ -133,7 +133,7 @@ class LocalAlertTask:
             since=format_local_time(context.view, wall_s, wall_s - age_s),
             steps=cause.remedy if cause is not None else f"see the cause on {name}: quorate status",
         )
-        made = alert_for_problem(problem, create_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)
+        made = alert_for_problem(problem, create_change_id(wall_s, self._entropy(ULID_RANDOM_BYTES)), wall_s - age_s)
         return replace(made, consequences=tuple(details))
 
     async def _send(self, receiver: AlertReceiver, alert: Alert, phase: NotificationPhase) -> None:
@@ -188,7 +188,7 @@ class LocalAlertTask:
         if snapshot is None or snapshot.manifest.cluster_id != self._context.identity.cluster_id:
             log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")
         else:
-            for entry in (entry for entry in snapshot.entries if entry.key.startswith(keys.SPEC_ALERT)):
+            for entry in (entry for entry in snapshot.entries if entry.key.startswith(keys.SPEC_ALERT_RECEIVER)):
                 with contextlib.suppress(CorruptData):
                     found.append(decode(entry.value, AlertReceiver))
         self._snapshot_receivers = found

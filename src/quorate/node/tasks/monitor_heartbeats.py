@@ -12,7 +12,7 @@ from quorate.control.execution.read_context import format_rfc3339
 from quorate.model import keys
 from quorate.model.base import LocalValue
 from quorate.model.monitoring.alerts import AlertReceiver
-from quorate.model.records import Put, Unchanged
+from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.alerts import TICK_S, cluster_name, deliver
@@ -56,7 +56,7 @@ class MonitorHeartbeatTask(LocalValue):
         coordinator = self.context.view.authority.coordinator
         if coordinator is None or not self.context.leads():
             return False
-        guards, writes = [Unchanged(keys.COORDINATOR, coordinator.revision)], [Put(keys.ALIVE, b"{}")]
+        guards, writes = [KeyUnchanged(keys.COORDINATOR, coordinator.revision)], [Put(keys.MONITOR_HEARTBEAT, b"{}")]
         try:
             return (await self.context.store.commit(guards, writes, timeout_s=WRITE_TIMEOUT_S)).succeeded
         except StoreError as problem:

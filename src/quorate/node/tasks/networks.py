@@ -23,8 +23,8 @@ from quorate.adapters.kernel.interfaces import (
 from quorate.core.network.discovery import DiscoveryResult, discover_networks, is_other_machine, reportable_adapters
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
-from quorate.model.records import Absent, Guard, Put, Unchanged, WatchBatch, Write, guard
+from quorate.model.cluster.topology import AdapterStatus, NodeAdaptersStatus
+from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put, WatchBatch, Write, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -43,7 +43,7 @@ The kernel drops reports if a socket is not read in time.
 
 _WATCHED_KEYS: Final = (
     *(keys.SPEC_NETWORK, keys.SPEC_NODE, keys.SPEC_CLUSTER, keys.SPEC_RESOURCE),
-    *(keys.MEMBER, keys.JOIN, keys.COORDINATOR),
+    *(keys.MEMBER, keys.JOIN_REQUEST, keys.COORDINATOR),
 )
 
 
@@ -103,19 +103,19 @@ class NetworkTask:
             return True  # a change of the missing record starts the next check
         if found is not None:  # otherwise the kernel does not report the interfaces
             self._own_addresses = frozenset((one.interface_index, one.address) for one in found[1])
-            key, known = keys.status(context.node, "adapters"), view.adapters.get(context.node)
+            key, known = keys.node_status_key(context.node, "adapters"), view.adapters.get(context.node)
             reported = reportable_adapters(view, _interfaces(*found))
             changed_at_s = known.record.other_machine_at_s if known is not None else 0.0
             if known is not None and is_other_machine(known.record.adapters, reported):
                 changed_at_s = context.wall_time_s()
-            status = AdaptersStatus(
+            status = NodeAdaptersStatus(
                 node=context.node,
                 incarnation=context.membership.incarnation,
                 adapters=reported,
                 other_machine_at_s=changed_at_s,
             )
             if known is None or known.record != status:
-                before = guard(key, known)
+                before = unchanged_guard(key, known)
                 if not (await context.store.commit([*guards, before], [Put(key, encode(status))])).succeeded:
                     return False
         return await self._record(discover_networks(view)) if context.leads() else True
@@ -130,12 +130,12 @@ class NetworkTask:
         context, authority = self._context, self._context.view.authority
         me, join = authority.members.get(context.node), authority.joins.get(context.node)
         if me is not None and context.membership.is_up(authority):
-            return (Unchanged(keys.member(context.node), me.revision),)
+            return (KeyUnchanged(keys.member_key(context.node), me.revision),)
         is_joining = join is not None and join.record.incarnation == context.membership.incarnation
         if join is None or not is_joining or (me is not None and me.record.state == "up"):
             return ()
-        key = keys.member(context.node)
-        return Unchanged(keys.join(context.node), join.revision), guard(key, me)
+        key = keys.member_key(context.node)
+        return KeyUnchanged(keys.join_request_key(context.node), join.revision), unchanged_guard(key, me)
 
     async def _record(self, findings: DiscoveryResult) -> bool:
         """On the coordinator, write the discovered networks and node addresses. Return False on a write conflict."""
@@ -143,20 +143,20 @@ class NetworkTask:
         coordinator = view.authority.coordinator
         if not findings or coordinator is None:
             return True
-        guards: list[Guard] = [Unchanged(keys.COORDINATOR, coordinator.revision)]
+        guards: list[Guard] = [KeyUnchanged(keys.COORDINATOR, coordinator.revision)]
         writes: list[Write] = []
         for network in findings.networks:
             key, known = keys.SPEC_NETWORK + network.id, view.networks.get(network.id)
-            guards.append(guard(key, known))
+            guards.append(unchanged_guard(key, known))
             writes.append(Put(key, encode(network)))
             if known is None:
-                name_key = keys.name("network", network.name)
-                guards.append(Absent(name_key))
+                name_key = keys.name_index_key("network", network.name)
+                guards.append(KeyAbsent(name_key))
                 writes.append(Put(name_key, network.id.encode()))
                 log.info("network found", network=network.name, prefixes=network.prefixes, role=network.role)
         for node in findings.nodes:
             key = f"{keys.SPEC_NODE}{node.node}"
-            guards.append(Unchanged(key, view.nodes[node.node].revision))
+            guards.append(KeyUnchanged(key, view.nodes[node.node].revision))
             writes.append(Put(key, encode(node)))
         return (await self._context.store.commit(guards, writes)).succeeded
 

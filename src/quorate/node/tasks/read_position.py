@@ -72,8 +72,8 @@ class ReadPositionTask:
         """Return True if the store lacks changes that this node has read. Raises StoreError."""
         if self._previous is None:
             return False
-        now = await self._store.read(keys=[keys.FORMED], timeout_s=READ_TIMEOUT_S)
-        formed = now.get(keys.FORMED)
+        now = await self._store.read(keys=[keys.CLUSTER_FORMATION], timeout_s=READ_TIMEOUT_S)
+        formed = now.get(keys.CLUSTER_FORMATION)
         at = now.position
         return formed is not None and not self._previous.is_contained_in(
             at.generation, at.revision, formed.mod_revision

@@ -9,7 +9,7 @@ from typing import TypeVar
 from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.records import Put, Unchanged, WatchBatch, guard
+from quorate.model.records import KeyUnchanged, Put, WatchBatch, unchanged_guard
 from quorate.node.context import NodeContext
 
 V = TypeVar("V", bound=Value)
@@ -45,6 +45,6 @@ async def write_status(context: NodeContext, kind: keys.StatusKind, known: Versi
 
     Nothing is written after an eviction, or if the node has rejoined as another incarnation. Raises StoreError.
     """
-    key, member = keys.status(context.node, kind), context.view.authority.members[context.node]
-    guards = (Unchanged(keys.member(context.node), member.revision), guard(key, known))
+    key, member = keys.node_status_key(context.node, kind), context.view.authority.members[context.node]
+    guards = (KeyUnchanged(keys.member_key(context.node), member.revision), unchanged_guard(key, known))
     return (await context.store.commit(guards, [Put(key, encode(status))])).succeeded

@@ -14,8 +14,8 @@ from quorate.core.housekeeping.history_retention import HistoryRef, records_to_d
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.enrolment import TokenRecord
-from quorate.model.history.changes import HistoryFloor
-from quorate.model.records import Delete, Put, StoreSnapshot, Unchanged, Write
+from quorate.model.history.changes import HistoryPrunePoint
+from quorate.model.records import Delete, KeyUnchanged, Put, StoreSnapshot, Write
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -51,7 +51,7 @@ class RetentionTask:
         known, coordinator = self._view.cluster, self._view.authority.coordinator
         if known is None or coordinator is None or not self._context.leads():
             return
-        guard, cluster = Unchanged(keys.COORDINATOR, coordinator.revision), known.record
+        guard, cluster = KeyUnchanged(keys.COORDINATOR, coordinator.revision), known.record
         snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=READ_TIMEOUT_S)
         deletable = records_to_delete(
             (
@@ -65,8 +65,10 @@ class RetentionTask:
         )
         for first in range(0, len(deletable), BATCH_SIZE):
             part = deletable[first : first + BATCH_SIZE]
-            writes: list[Write] = [Delete(prefix + entry.id) for entry in part for prefix in (keys.AUDIT, keys.PAST)]
-            writes.append(Put(keys.HISTORY_FLOOR, encode(HistoryFloor(revision=part[-1].revision))))
+            writes: list[Write] = [
+                Delete(prefix + entry.id) for entry in part for prefix in (keys.AUDIT, keys.CHANGE_VALUES)
+            ]
+            writes.append(Put(keys.HISTORY_PRUNE_POINT, encode(HistoryPrunePoint(revision=part[-1].revision))))
             if not (await self._store.commit([guard], writes)).succeeded:
                 return
         spent = tokens_to_delete(

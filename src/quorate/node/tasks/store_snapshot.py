@@ -76,7 +76,7 @@ class StoreSnapshotTask:
         await self._check_archived()
         if self._view.cluster is None or self._view.position.revision <= self._saved_revision:
             return
-        snapshot = await self._store.read(prefixes=keys.CACHED, timeout_s=READ_TIMEOUT_S)
+        snapshot = await self._store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=READ_TIMEOUT_S)
         archive = await self._pack(snapshot)
         await self._compare(snapshot)
         try:
@@ -97,7 +97,7 @@ class StoreSnapshotTask:
             return False
         if previous is None:
             return False
-        now = await self._store.read(prefixes=keys.CACHED, timeout_s=READ_TIMEOUT_S)
+        now = await self._store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=READ_TIMEOUT_S)
         return lacks_changes(now, self._cluster_id, previous)
 
     async def _compare(self, now: StoreSnapshot) -> None:

@@ -17,7 +17,7 @@ from quorate.files.paths import write_file
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.registered_type import RegisteredType
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import Waker, write_status
@@ -41,7 +41,7 @@ class TypeReportTask:
         self._context = context
         self._found = found
         self._types = types
-        self.wake = Waker((keys.SPEC_RESOURCE, keys.SPEC_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
+        self.wake = Waker((keys.SPEC_RESOURCE, keys.SPEC_RESOURCE_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
 
     async def run(self) -> None:
         """Check the types of all resources periodically. Never returns."""
@@ -51,7 +51,11 @@ class TypeReportTask:
             if view.cluster is None:
                 continue  # the store has not been read yet, so every file would seem obsolete
             registered = {name: known.record for name, known in view.registered_types.items()}
-            damaged = [key.removeprefix(keys.SPEC_TYPE) for key in view.corrupt if key.startswith(keys.SPEC_TYPE)]
+            damaged = [
+                key.removeprefix(keys.SPEC_RESOURCE_TYPE)
+                for key in view.corrupt
+                if key.startswith(keys.SPEC_RESOURCE_TYPE)
+            ]
             # This does not wait for the admission, so that a node which comes back starts the newest code.
             not_stored = await in_thread(
                 write_type_files, self._context.file_paths.registered_types, registered, damaged
@@ -69,7 +73,7 @@ class TypeReportTask:
             except StoreError as problem:
                 log.warning("resource types", detail=f"the report about resource types waits: {problem}")
 
-    def _examine(self, used: list[str], removed: Collection[str]) -> TypesStatus:
+    def _examine(self, used: list[str], removed: Collection[str]) -> ResourceTypesStatus:
         """Load the resource types named in `used`, and report their versions and errors. This can take seconds."""
         types, unusable, versions = self._types(), dict[str, str](), dict[str, str]()
         for name in removed:
@@ -79,11 +83,11 @@ class TypeReportTask:
                 unusable[name] = reason
             elif (manifest := types.find(name)) is not None and manifest.code_version:
                 versions[name] = manifest.code_version
-        return TypesStatus(unusable=unusable, versions=versions)
+        return ResourceTypesStatus(unusable=unusable, versions=versions)
 
-    async def _report(self, report: TypesStatus) -> None:
+    async def _report(self, report: ResourceTypesStatus) -> None:
         known = self._context.view.types.get(self._context.node)
-        if report == (known.record if known is not None else TypesStatus()):
+        if report == (known.record if known is not None else ResourceTypesStatus()):
             return
         if not await write_status(self._context, "types", known, report):
             self.wake.trigger()

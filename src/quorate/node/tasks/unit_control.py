@@ -16,8 +16,8 @@ from quorate.files.unit_permissions import install_drop_ins, permission_path
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.unit_analysis import UnitAnalysis
-from quorate.model.resources.units import UnitsStatus, UnitState, is_needed_by_machine, unit_of
-from quorate.model.resources.workload import wants_online
+from quorate.model.resources.units import UnitsStatus, UnitState, is_essential_unit, unit_name_of_type
+from quorate.model.resources.workload import is_desired_online
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import Waker, write_status
@@ -62,13 +62,13 @@ class UnitControlTask:
     async def _take_control(self) -> UnitsStatus:
         context = self._context
         specs = (known.record for known in context.view.stored_resources.values())
-        wanted = {unit: spec.group for spec in specs if (unit := unit_of(spec.type))}
+        wanted = {unit: spec.group for spec in specs if (unit := unit_name_of_type(spec.type))}
         states: dict[str, UnitState] = dict.fromkeys(wanted, "missing")
         reported = UnitsStatus(node=context.node, incarnation=context.membership.incarnation, units=states)
         if not self._has_systemd:
             return reported
         # A tampered backup can name a unit that the machine needs.
-        found = {unit: await systemd.inspect_unit(unit) for unit in wanted if not is_needed_by_machine(unit)}
+        found = {unit: await systemd.inspect_unit(unit) for unit in wanted if not is_essential_unit(unit)}
         forms = {unit: form for unit, (status, form) in found.items() if status.exists}
         # A unit that is masked or refused now stays under control, because it can be corrected at any time.
         if await in_thread(install_drop_ins, {unit: form.members for unit, form in forms.items()}):
@@ -110,7 +110,7 @@ class UnitControlTask:
         return (
             assignment is not None
             and assignment.record.owner != self._context.node
-            and wants_online(view.intent(group))
+            and is_desired_online(view.intent(group))
         )
 
     async def _report(self, status: UnitsStatus) -> bool:

@@ -24,7 +24,7 @@ from quorate.files.processes import send_signal
 from quorate.model import keys
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import Problem
-from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus, UnmanagedServer
+from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE, UnmanagedServer, UnmanagedServersStatus
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
@@ -80,7 +80,7 @@ class UnmanagedServerTask:
     def __init__(self, context: NodeContext, sentinel: int, search_timeout_s: float = SEARCH_TIMEOUT_S) -> None:
         self._context = context
         self.wake = Waker((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
-        self.report = ServersStatus()
+        self.report = UnmanagedServersStatus()
         self._watches: Mapping[str, WatchedServer] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
         self._searches = {kind: ServerSearch(kind, sentinel, search_timeout_s) for kind in FINDERS}
@@ -118,7 +118,7 @@ class UnmanagedServerTask:
             self._must_save.set()
         is_joining, found = self._is_joining(now_s), await self._find(watches)
         lease: LeaseValidity = "valid"
-        if any(watches[resource].key.type == MACHINE_TYPE for resource in found) and not await in_thread(
+        if any(watches[resource].key.type == VIRTUAL_MACHINE_TYPE for resource in found) and not await in_thread(
             self._has_lease
         ):
             lease = "awaited" if is_joining else "missing"
@@ -132,7 +132,7 @@ class UnmanagedServerTask:
         self._guarded = {
             resource: watch.key.place
             for resource, watch in watches.items()
-            if watch.key.type == MACHINE_TYPE and watch.is_wanted and resource not in unknown
+            if watch.key.type == VIRTUAL_MACHINE_TYPE and watch.is_wanted and resource not in unknown
             if resource not in found or self._guarded.get(resource) == watch.key.place
         }
         self._allowed_until_s = {
@@ -151,7 +151,9 @@ class UnmanagedServerTask:
             r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + REPORT_STOPPED_S
         }
         stopped = {resource: shown for resource, (_, shown) in self._stopped.items()}
-        self.report = ServersStatus(running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked)
+        self.report = UnmanagedServersStatus(
+            running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked
+        )
         self._must_report.set()
         return bool(new) or any(now_s < since_s + 2 * GRACE_S for since_s, _ in self._stopping.values())
 
@@ -160,7 +162,7 @@ class UnmanagedServerTask:
     ) -> UnmanagedServer | None:
         """Stop an unmanaged server if allowed. Return its status entry, or None if the cluster may have started it."""
         action: VmAction = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
-        if watch.key.type == MACHINE_TYPE:
+        if watch.key.type == VIRTUAL_MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
             may_stop = watch.may_stop and (lease == "missing" or now_s >= self._allowed_until_s[resource])
             action = vm_action(view, resource, node, may_stop=may_stop, lease=lease, is_guarded=is_guarded)

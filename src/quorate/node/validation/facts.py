@@ -22,7 +22,7 @@ from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_stric
 from quorate.adapters.kernel.neighbours import AddressProber
 from quorate.adapters.process.init_process import PERL_PATH
 from quorate.model.base import replace
-from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE
 from quorate.model.problems import Problem, Refused, error
 from quorate.node.config.identity import load_identity
 from quorate.node.config.paths import FilePaths
@@ -61,8 +61,8 @@ def _read_facts(file_paths: FilePaths, host_name: str) -> MachineFacts:
         host_name=host_name,
         cluster=_cluster(file_paths),
         quorate=metadata.version("quorate"),
-        release=RELEASE,
-        lowest_release=LOWEST_RELEASE,
+        release=PROTOCOL_RELEASE,
+        lowest_release=MIN_COMPATIBLE_RELEASE,
         python=platform.python_version(),
         etcd=etcd,
         kernel=".".join(platform.release().split(".")[:2]),

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.files.listening import listening_program
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.configuration import StorageKind
+from quorate.model.quorum.configuration import QuorumStorageKind
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.quorum.storage_check import quorum_storage_problems
@@ -37,7 +37,7 @@ async def storage_problems(path: str) -> tuple[Problem, ...]:
 
     Return the problems found. A small temporary file is created in a directory; a disk is not modified.
     """
-    kind: StorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
+    kind: QuorumStorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
     return await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
 
 

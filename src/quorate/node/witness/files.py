@@ -12,8 +12,8 @@ from pathlib import Path
 
 from quorate.files.paths import fsync_directory
 from quorate.model.base import CorruptData, LocalValue, decode, encode
-from quorate.model.problems import Refused, error, quoted, similar_name
-from quorate.model.quorum.witness_host import WitnessKeys, WitnessRecord
+from quorate.model.problems import Refused, error, quote_name, suggest_name
+from quorate.model.quorum.witness_host import WitnessCertificates, WitnessHostState
 from quorate.node.config.identity import write_file
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.node_certificate import renewal_reason
@@ -46,23 +46,23 @@ class WitnessDirectory(LocalValue):
         """The file with the etcd member's last WAL position, kept outside its data to detect rollbacks."""
         return self.path / "seen-log.json"
 
-    def read_record(self) -> WitnessRecord:
+    def read_record(self) -> WitnessHostState:
         """Read this witness host's saved settings for the cluster. Raises Refused if the file is corrupt."""
         try:
-            return decode(self.record_path.read_bytes(), WitnessRecord, str(self.record_path))
+            return decode(self.record_path.read_bytes(), WitnessHostState, str(self.record_path))
         except (OSError, CorruptData) as problem:
             where, cluster = str(self.record_path), self.path.name
             raise Refused(
                 [error("witness_record_damaged", where=where, cluster_id=cluster, problem=problem)]
             ) from problem
 
-    def write_record(self, record: WitnessRecord) -> None:
+    def write_record(self, record: WitnessHostState) -> None:
         """Write this witness host's settings for the cluster. Raises OSError."""
         write_file(self.record_path, encode(record))
 
-    def write_keys(self, response: WitnessKeys) -> None:
+    def write_keys(self, response: WitnessCertificates) -> None:
         """Write this witness host's new certificate, and the CAs that it trusts. Raises OSError."""
-        write_file(self.pki / "node-ca.pem", response.authorities.encode(), mode=0o644)
+        write_file(self.pki / "node-ca.pem", response.ca_certificates.encode(), mode=0o644)
         write_file(self.pki / "node.pem", response.certificate.encode(), mode=0o644)
 
     def needs_renewal(self) -> bool:
@@ -106,9 +106,9 @@ def witness_directories(file_paths: FilePaths) -> tuple[WitnessDirectory, ...]:
     return tuple(WitnessDirectory(path.parent) for path in sorted(witness_root(file_paths).glob("*/witness.json")))
 
 
-def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessRecord]:
+def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessHostState]:
     """Return this witness host's saved settings for each cluster, skipping corrupt files."""
-    found: dict[WitnessDirectory, WitnessRecord] = {}
+    found: dict[WitnessDirectory, WitnessHostState] = {}
     for directory in witness_directories(file_paths):
         with contextlib.suppress(Refused):
             found[directory] = directory.read_record()
@@ -128,9 +128,9 @@ def find_directory(file_paths: FilePaths, cluster: str) -> WitnessDirectory:
     for directory_path, name in names.items():
         if cluster.casefold() in {name.casefold(), directory_path.path.name}:
             return directory_path
-    listed, near = ", ".join(names.values()) or "none", similar_name(cluster, names.values())
+    listed, near = ", ".join(names.values()) or "none", suggest_name(cluster, names.values())
     raise Refused(
-        [error("witness_cluster_unknown", where="cluster", similar=near, cluster=quoted(cluster), clusters=listed)]
+        [error("witness_cluster_unknown", where="cluster", similar=near, cluster=quote_name(cluster), clusters=listed)]
     )
 
 

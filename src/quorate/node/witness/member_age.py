@@ -24,9 +24,9 @@ from quorate.core.quorum.member_rollback import (
     rollback_requiring_stop,
 )
 from quorate.model.base import CorruptData, decode, encode
-from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.quorum.member_log import MemberLog
-from quorate.model.quorum.witness_host import WitnessedNode, WitnessLog
+from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.member_log import RaftLogPosition
+from quorate.model.quorum.witness_host import WitnessLogPosition, WitnessPeerNode
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory
@@ -46,19 +46,21 @@ class WitnessMemberAge:
         self._forwarder = Forwarder((directory.pki / "node.pem", directory.pki / "node.key"), tuple)
         self._seen = SeenWitnessLog(directory.seen_log)
 
-    async def may_start(self, own: MemberLog, nodes: tuple[WitnessedNode, ...], waited_s: float) -> StartDecision:
+    async def may_start(
+        self, own: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], waited_s: float
+    ) -> StartDecision:
         """Query all nodes, and decide whether the witness's etcd member may start with the WAL position `own`.
 
         `waited_s` is the time since a node first tried to reach the member.
         """
-        older = detect_local_rollback(own, await self._seen.newest(own, note=False), QUORUM_VOTER)
+        older = detect_local_rollback(own, await self._seen.newest(own, note=False), QUORUM_RESOURCE_VOTER_ID)
         if older is not None:
             return older
         heard = await self._query_all(own, nodes, in_use=False)
         return decide_member_start(own, heard, {}, [node.node for node in nodes], waited_s)
 
     async def report_regularly(
-        self, endpoint: str, nodes: Callable[[], tuple[WitnessedNode, ...]], stop: Callable[[], None]
+        self, endpoint: str, nodes: Callable[[], tuple[WitnessPeerNode, ...]], stop: Callable[[], None]
     ) -> None:
         """Report the etcd member's WAL position to the nodes every few seconds. Never returns.
 
@@ -72,11 +74,11 @@ class WitnessMemberAge:
                 except EtcdError:
                     continue  # no member runs now
                 await asyncio.sleep(WRITE_DELAY_S)
-                log = MemberLog(f"{status.header.member_id:x}", status.raftIndex)
+                log = RaftLogPosition(f"{status.header.member_id:x}", status.raftIndex)
                 if not await self.report(log, nodes(), has_leader=bool(status.leader)):
                     stop()
 
-    async def report(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, has_leader: bool) -> bool:
+    async def report(self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, has_leader: bool) -> bool:
         """Report the etcd member's WAL position to all nodes. Return False if it was rolled back and must stop.
 
         A virtual machine can be rolled back while the member runs. Once the member has a leader (`has_leader`), it is
@@ -86,7 +88,9 @@ class WitnessMemberAge:
         heard = await self._query_all(log, nodes, in_use=True)
         return rollback_requiring_stop(log, heard, len(nodes) + 1, led=has_leader) is None
 
-    async def _query_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
+    async def _query_all(
+        self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, in_use: bool
+    ) -> list[Heard]:
         """Send the WAL position to all nodes, and return the positions that they recorded, as simulated heartbeats."""
         responses = await asyncio.gather(*(self._query(node, log, in_use=in_use) for node in nodes))
         return [
@@ -95,12 +99,12 @@ class WitnessMemberAge:
             if response is not None
         ]
 
-    async def _query(self, node: WitnessedNode, log: MemberLog, *, in_use: bool) -> MemberLog | None:
-        body = encode(WitnessLog(member=log.member, last_entry=log.last_entry, in_use=in_use))
+    async def _query(self, node: WitnessPeerNode, log: RaftLogPosition, *, in_use: bool) -> RaftLogPosition | None:
+        body = encode(WitnessLogPosition(member=log.member, last_entry=log.last_entry, in_use=in_use))
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_S):
                 status, response = await self._forwarder.forward(node, "POST", "/v1/witness-log", body, None)
-            found = decode(response, WitnessLog, node.name) if status == HTTPStatus.OK else None
+            found = decode(response, WitnessLogPosition, node.name) if status == HTTPStatus.OK else None
         except (TemporarilyRefused, ChangeOutcomeUnknown, OSError, CorruptData):
             return None
-        return MemberLog(found.member, found.last_entry) if found is not None else None
+        return RaftLogPosition(found.member, found.last_entry) if found is not None else None

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.adapters.kernel.routes import RouteManager
-from quorate.model.quorum.witness_host import WitnessedNode
+from quorate.model.quorum.witness_host import WitnessPeerNode
 from quorate.node.hardening import ProblemLog
 
 
@@ -32,7 +32,7 @@ class WitnessRoutes:
         if self._routes is not None:
             self._routes.close()
 
-    async def maintain(self, nodes: Iterable[WitnessedNode]) -> None:
+    async def maintain(self, nodes: Iterable[WitnessPeerNode]) -> None:
         """Probe every node that needs a route, and reroute those that do not respond."""
         routed = [node for node in nodes if node.fabric_address not in node.addresses.values()]
         results = await asyncio.gather(*(self._responds(node) for node in routed))
@@ -40,7 +40,7 @@ class WitnessRoutes:
             if not responded:
                 self._use_next_address(node)
 
-    def _use_next_address(self, node: WitnessedNode) -> None:
+    def _use_next_address(self, node: WitnessPeerNode) -> None:
         gateways = list(node.addresses.values())
         for _ in gateways:
             number = self._tried.get(node.node, -1) + 1
@@ -55,7 +55,7 @@ class WitnessRoutes:
             self._problem_log.clear(label)
             return
 
-    async def _responds(self, node: WitnessedNode) -> bool:
+    async def _responds(self, node: WitnessPeerNode) -> bool:
         try:
             await self._peers.probe(f"{node.fabric_address}:{node.peer_port}")
         except PeerUnreachable:

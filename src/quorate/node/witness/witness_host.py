@@ -54,9 +54,9 @@ from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import MEMBER_NAME
+from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
 from quorate.model.quorum.etcd_versions import EtcdVersions
-from quorate.model.quorum.witness_host import WitnessKeys, WitnessKeysRequest, WitnessRecord, WitnessStatus
+from quorate.model.quorum.witness_host import WitnessCertificates, WitnessHostState, WitnessKeysRequest, WitnessStatus
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import key_prefix
@@ -262,13 +262,15 @@ class WitnessedCluster:
     def _settings(self, member: int, listed: tuple[Member, ...]) -> MemberSettings:
         record, timings = self._record, PROFILES[self._record.profile]
         address = f"{record.address}:{record.peer_port}"
-        names = tuple((m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in listed if m.peerURLs)
+        names = tuple(
+            (m.name or QUORUM_MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in listed if m.peerURLs
+        )
         return MemberSettings(
-            name=MEMBER_NAME,
+            name=QUORUM_MEMBER_NAME,
             data_dir=self._directory.data_dir(member),
             client=self._own_endpoint.removeprefix("https://"),
             peer=address,
-            initial_cluster=names or ((MEMBER_NAME, address),),
+            initial_cluster=names or ((QUORUM_MEMBER_NAME, address),),
             token=record.cluster_id,
             state="existing",
             heartbeat_ms=round(timings.store_heartbeat_s * 1000),
@@ -428,7 +430,7 @@ async def _serve_cluster(directory: WitnessDirectory, etcd: str) -> None:
         await asyncio.sleep(CHECK_INTERVAL_S)
 
 
-def fetch_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKeys | None:
+def fetch_keys(directory: WitnessDirectory, record: WitnessHostState) -> WitnessCertificates | None:
     """Request a renewed certificate and the current CAs from the nodes. Return None if none responds.
 
     The witness host and the nodes authenticate each other by pinned public keys, not by a CA. So this works even if the
@@ -441,7 +443,11 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKey
             url = f"https://[{address}]:{node.api_port}" if ":" in address else f"https://{address}:{node.api_port}"
             try:
                 return post_once(
-                    url, PinnedKeysSSLContext.with_keys([node.public_key]), "/v1/witness-keys", body, WitnessKeys
+                    url,
+                    PinnedKeysSSLContext.with_keys([node.public_key]),
+                    "/v1/witness-keys",
+                    body,
+                    WitnessCertificates,
                 )
             except (CallFailed, Refused):
                 continue

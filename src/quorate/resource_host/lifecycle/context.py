@@ -11,11 +11,11 @@ import contextlib
 from collections.abc import Mapping
 from typing import Final, Protocol
 
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.properties import PropertyForm, PropertyValue, check_value
-from quorate.model.resources.resource_type import DISK_KINDS
-from quorate.model.security.secret import Secret, resource_binding
-from quorate.model.security.secret_rule import secret_parts
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.properties import PropertyForm, PropertyValue, check_property_value
+from quorate.model.resources.resource_type import DISK_HANDLE_KINDS
+from quorate.model.security.secret import Secret, resource_associated_data
+from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.lifecycle import phases
@@ -92,7 +92,7 @@ class InstanceContext(Context):
     @property
     @override
     def resource_id(self) -> str:
-        return stored_id(
+        return strip_instance_suffix(
             self._instance.resource_id
         )  # a node has at most one clone instance, and container names cannot contain its separator
 
@@ -130,10 +130,12 @@ class InstanceContext(Context):
             value = spec.properties.get(name)  # set before a newer type made it secret; a failover still needs it
         else:
             return None
-        if definition is not None and value is not None and check_value(definition, value, name):
+        if definition is not None and value is not None and check_property_value(definition, value, name):
             # Encrypted values from a restored backup have never been validated.
             raise CannotComeOnlineAnywhere(f"secret property {name} has a wrong form; set it again")
-        parts = secret_parts(value, has_names=definition is not None and definition.form is PropertyForm.ENVIRONMENT)
+        parts = substrings_to_mask(
+            value, has_names=definition is not None and definition.form is PropertyForm.ENVIRONMENT
+        )
         if parts:
             self._resource_host.known_secrets.add(spec.resource_id, name, parts)
         return value
@@ -149,7 +151,9 @@ class InstanceContext(Context):
             raise CannotComeOnlineAnywhere(f"secret property {name} lost its value in a restore; set it again")
         try:
             return await in_thread(
-                self._resource_host.secret_keys.open, secret, resource_binding(self._instance.spec.resource_id, name)
+                self._resource_host.secret_keys.open,
+                secret,
+                resource_associated_data(self._instance.spec.resource_id, name),
             )
         except CannotDecrypt as problem:
             raise CannotComeOnlineHere(f"secret property {name} cannot be read: {problem}") from problem
@@ -172,7 +176,7 @@ class InstanceContext(Context):
     @property
     @override
     def mounts(self) -> Mounts:
-        if DISK_KINDS.isdisjoint(self._instance.kind.manifest.handle_kinds):
+        if DISK_HANDLE_KINDS.isdisjoint(self._instance.kind.manifest.handle_kinds):
             # Without it, the group could start elsewhere while this node still writes to the disk.
             raise CannotComeOnlineAnywhere("handle_kinds of the resource type must contain file_system")
         return self._facilities.mounts

@@ -11,7 +11,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, assert_never
 
-from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, parse_health_check
+from quorate.model.resources.health_check import (
+    CommandCheck,
+    HealthCheckResult,
+    HttpCheck,
+    TcpCheck,
+    parse_health_check,
+)
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.type_code import RateLimiter, safe_text
 from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
@@ -36,7 +42,7 @@ class PeriodicCheck:
     """Runs one resource's user-defined health check periodically. `changed` is called when `result` changes."""
 
     def __init__(self, changed: Callable[[], None], outages: OutageDetector) -> None:
-        self.result: CheckResult | None = None
+        self.result: HealthCheckResult | None = None
         self._changed, self._outages = changed, outages
         self._task: asyncio.Task[None] | None = None
         self._settings: tuple[object, ...] = ()
@@ -79,14 +85,18 @@ class PeriodicCheck:
                 continue
             failures = failures + 1 if problem and not is_starting else 0
             if not problem:
-                self._report(CheckResult(check_id=check_id, state="passing", has_passed=True))
+                self._report(HealthCheckResult(check_id=check_id, state="passing", has_passed=True))
             elif failures >= spec.health_check_failures:
-                self._report(CheckResult(check_id=check_id, state="failed", problem=problem, has_passed=has_passed))
+                self._report(
+                    HealthCheckResult(check_id=check_id, state="failed", problem=problem, has_passed=has_passed)
+                )
             elif self.result is None or (self.result.check_id, self.result.state) != (check_id, "passing"):
-                self._report(CheckResult(check_id=check_id, state="failing", problem=problem, has_passed=has_passed))
+                self._report(
+                    HealthCheckResult(check_id=check_id, state="failing", problem=problem, has_passed=has_passed)
+                )
             await asyncio.sleep(min(interval_s, STARTING_INTERVAL_S) if problem and is_starting else interval_s)
 
-    def _report(self, result: CheckResult) -> None:
+    def _report(self, result: HealthCheckResult) -> None:
         last = self.result
         is_changed = last is None or (last.check_id, last.state) != (result.check_id, result.state)
         if is_changed or (result != last and self._new_problems.allow()):

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol, assert_never, cast
 
 from quorate.model.base import replace
-from quorate.model.resources.agents import is_agent
-from quorate.model.resources.properties import PropertyValue, TakesEffect
+from quorate.model.resources.agents import is_ocf_agent_type
+from quorate.model.resources.properties import ApplyTime, PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.security.secret import Secret
 from quorate.resource_host.facilities.bundle import Facilities
@@ -222,7 +222,7 @@ class Instance:
             self._notification_task = start_task(
                 self._notify_type(self._notification_task, notifications), f"tell {self.resource_id}"
             )
-        live_properties = {one.name for one in self.kind.manifest.properties if one.takes_effect is TakesEffect.AT_ONCE}
+        live_properties = {one.name for one in self.kind.manifest.properties if one.takes_effect is ApplyTime.AT_ONCE}
         if self._has_start_marker and spec != self.spec:
             with contextlib.suppress(OSError):  # a stop with outdated values fails, and reports that
                 self._resource_host.start_notes.update(spec, live_properties)
@@ -462,7 +462,7 @@ class Instance:
             await self.replica.promote(self.promotion, token, partial(call_type, self._type.online))
 
     async def _write_start_marker(self) -> None:
-        if not is_agent(self.spec.type_name):
+        if not is_ocf_agent_type(self.spec.type_name):
             return
         notes, self._has_start_marker = self._resource_host.start_notes, True
         try:

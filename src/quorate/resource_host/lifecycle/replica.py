@@ -16,7 +16,12 @@ from typing import Any, Final, Protocol, TypedDict, Unpack
 
 from quorate.files.paths import create_directory, write_file
 from quorate.model.base import Value, decode, encode, replace
-from quorate.model.resources.replication import DETAIL_TEXTS, NO_DETAILS, ReplicaDetails, ReplicaRequest
+from quorate.model.resources.replication import (
+    EMPTY_REPLICA_DETAILS,
+    PROGRAM_OUTPUT_FIELDS,
+    ReplicaDetails,
+    ReplicaRequest,
+)
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, safe_text
 from quorate.runtime.tasks import start_supervised, start_task
@@ -265,7 +270,7 @@ class HostedReplica:
 
     def _details(self) -> ReplicaDetails:
         details = self._type.details()
-        texts: dict[str, Any] = {name: safe_text(getattr(details, name)) for name in DETAIL_TEXTS}
+        texts: dict[str, Any] = {name: safe_text(getattr(details, name)) for name in PROGRAM_OUTPUT_FIELDS}
         return replace(details, **texts)
 
     async def _save(self, **changes: Unpack[_Changes]) -> None:
@@ -314,7 +319,7 @@ class HostedReplica:
             self._logged.pop("position", None)
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._log_failure("position", problem)
-            position, fits, trouble, details = None, True, safe_text(problem), NO_DETAILS
+            position, fits, trouble, details = None, True, safe_text(problem), EMPTY_REPLICA_DETAILS
             # The primary may be failing. If it reported no followers, none of them could take over afterwards.
             followers = dict.fromkeys(self._setting[0] if primary else (), ())
         self._troubled_reports = self._troubled_reports + 1 if trouble else 0

@@ -26,8 +26,8 @@ import msgspec
 
 from quorate.files.path_rights import writable_file_problem
 from quorate.model.base import CorruptData, Value, decode, encode, prepare_type, replace
-from quorate.model.problems import has_errors, quoted
-from quorate.model.resources.registered_type import TYPE_NAME, version_of
+from quorate.model.problems import has_errors, quote_name
+from quorate.model.resources.registered_type import TYPE_NAME_PATTERN, code_digest
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
@@ -77,14 +77,17 @@ def _directories() -> list[Path]:
 
 def type_file(name: str) -> Path | None:
     """Return the source file of a custom resource type on this node, or None if there is no such file."""
-    files = (directory / f"{name}.py" for directory in _directories() if TYPE_NAME.fullmatch(name))
+    files = (directory / f"{name}.py" for directory in _directories() if TYPE_NAME_PATTERN.fullmatch(name))
     return next((file for file in files if file.exists()), None)
 
 
 def custom_type_names() -> tuple[str, ...]:
     """Return the names of all custom resource types on this node, from files and installed packages."""
     names = {
-        path.stem for directory in _directories() for path in directory.glob("*.py") if TYPE_NAME.fullmatch(path.stem)
+        path.stem
+        for directory in _directories()
+        for path in directory.glob("*.py")
+        if TYPE_NAME_PATTERN.fullmatch(path.stem)
     }
     return tuple(sorted(names | set(entry_points(group=ENTRY_POINTS).names)))
 
@@ -132,11 +135,11 @@ def read_manifest_of_code(name: str, code: str) -> Manifest:
 def _locate(name: str) -> Path | str:
     if ":" in name:
         if not _CLASS.fullmatch(name):
-            raise TypeUnusable(f"{quoted(name)} does not have the form module:Class")
+            raise TypeUnusable(f"{quote_name(name)} does not have the form module:Class")
         return name
     if path := type_file(name):
         return path
-    if TYPE_NAME.fullmatch(name) and (entry_point := _entry_point(name)):
+    if TYPE_NAME_PATTERN.fullmatch(name) and (entry_point := _entry_point(name)):
         return entry_point.value
     raise TypeUnusable(f"this node has no resource type {name}")
 
@@ -160,7 +163,7 @@ def versioned_manifest(name: str) -> Manifest:
     version = "" if isinstance(location, Path) else _package_version(name)
     path = getattr(sys.modules[kind.__module__], "__file__", None)
     if not version and path:
-        version = version_of(Path(path).read_bytes())
+        version = code_digest(Path(path).read_bytes())
     is_registered = isinstance(location, Path) and location.parent == _registered_directory()
     return replace(kind.manifest, code_version=version, is_registered=is_registered)
 

@@ -26,9 +26,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import ClassVar, Final
 
-from quorate.model.resources.agents import TYPE_PREFIX, agent_instance, agent_refusal
-from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
-from quorate.model.resources.resource_type import Manifest, Violation
+from quorate.model.resources.agents import OCF_TYPE_PREFIX, ocf_instance_name, unsupported_agent_reason
+from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyKind, PropertyValue
+from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.ocf import metadata as ocf_metadata
@@ -322,7 +322,9 @@ class OcfAgent(SandboxedService):
         for definition in self.manifest.properties:
             if definition.may_be_secret and (secret := await self.context.secret(definition.name)) is not None:
                 values[definition.name] = secret
-        return self._variables(action, agent_instance(self.context.resource_id), values, depth=depth, is_probe=is_probe)
+        return self._variables(
+            action, ocf_instance_name(self.context.resource_id), values, depth=depth, is_probe=is_probe
+        )
 
     @classmethod
     def _variables(
@@ -352,7 +354,7 @@ class OcfAgent(SandboxedService):
         }
 
     @classmethod
-    def validate(cls, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
+    def validate(cls, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
         """Validate properties with the agent's `validate-all`. Return the error found, or None if there is none.
 
         Some errors apply only to this node: if the service is not installed here, another node may have it.
@@ -360,7 +362,7 @@ class OcfAgent(SandboxedService):
         parameter = REPLICATION_PARAMETERS.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):
             reason = f"with {parameter}, the agent needs instances on several nodes, and Quorate would run one instance"
-            return Violation(reason=reason, everywhere=True)
+            return PropertyRejection(reason=reason, everywhere=True)
         if VALIDATE not in cls.metadata.actions:
             return None
         command = (str(agent_path(cls.provider, cls.agent)), VALIDATE)
@@ -376,7 +378,7 @@ class OcfAgent(SandboxedService):
         ignored = NOT_VALIDATED | ({2} if f"{cls.provider}:{cls.agent}" in AGENTS_REJECTING_DEFAULTS else set())
         if exit_code in RUNNING | ignored:
             return None
-        return Violation(reason=failure_text(VALIDATE, result), everywhere=exit_code in INVALID_PARAMETERS)
+        return PropertyRejection(reason=failure_text(VALIDATE, result), everywhere=exit_code in INVALID_PARAMETERS)
 
 
 def check_exit_code(action: str, result: CallEnd) -> None:
@@ -400,8 +402,10 @@ def failure_text(action: str, result: CallEnd) -> str:
 
 def agent_type(type_name: str) -> type[OcfAgent]:
     """Return the resource type for a name such as `ocf:heartbeat:nginx`. Raises AgentUnusable."""
-    provider, _, name = type_name.removeprefix(TYPE_PREFIX).partition(":")
-    if refusal := agent_refusal(name) or agent_refusal(name, agent_metadata(provider, name).actions):
+    provider, _, name = type_name.removeprefix(OCF_TYPE_PREFIX).partition(":")
+    if refusal := unsupported_agent_reason(name) or unsupported_agent_reason(
+        name, agent_metadata(provider, name).actions
+    ):
         raise AgentUnusable(f"the agent {name} {refusal}")
     return _create_type(provider, name, agent_metadata(provider, name))
 
@@ -409,7 +413,7 @@ def agent_type(type_name: str) -> type[OcfAgent]:
 @functools.lru_cache(maxsize=512)
 def _create_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAgent]:
     manifest = Manifest(
-        name=f"{TYPE_PREFIX}{provider}:{name}",
+        name=f"{OCF_TYPE_PREFIX}{provider}:{name}",
         display_name=f"OCF agent {name}",
         description=metadata.description,
         properties=(
@@ -436,7 +440,7 @@ def _timeout_property(action: str, proposed_ms: int) -> PropertyDefinition:
         default=min(max(proposed_ms, 100), MAX_TIMEOUT_MS),
         minimum=100,
         maximum=MAX_TIMEOUT_MS,
-        takes_effect=TakesEffect.AT_ONCE,
+        takes_effect=ApplyTime.AT_ONCE,
         words=f"longest time for a call of the agent with `{action}`; after it, the call has failed",
     )
 

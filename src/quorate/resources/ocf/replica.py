@@ -22,9 +22,9 @@ from typing import Final
 from xml.etree import ElementTree as ET
 
 from quorate.model.base import CorruptData, LocalValue, Value, decode, encode, replace
-from quorate.model.resources.agents import agent_instance
+from quorate.model.resources.agents import ocf_instance_name
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import AGENT_TYPES
+from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.ocf.agent import (
@@ -295,7 +295,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
             (str(PACEMAKER_SHIMS / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS
         )
         try:
-            return _parse_roles(result.output, agent_instance(self.context.resource_id))
+            return _parse_roles(result.output, ocf_instance_name(self.context.resource_id))
         except ET.ParseError:
             raise ResourceFailed(f"the cluster does not say where the instances run: {result.text}") from None
 
@@ -318,14 +318,16 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def _environment(self, action: str, depth: int, *, is_probe: bool = False) -> dict[str, str]:
-        variables = notify_variables(self._roles, agent_instance(self.context.resource_id), notify=action == "notify")
+        variables = notify_variables(
+            self._roles, ocf_instance_name(self.context.resource_id), notify=action == "notify"
+        )
         own = {f"OCF_RESKEY_{name}": value for name, value in variables.items()}
         return await super()._environment(action, depth, is_probe=is_probe) | own
 
 
 def replicated_agent_type(type_name: str) -> type[OcfReplica]:
     """Return the resource type for a name such as `ocf-replicated:heartbeat:redis`. Raises AgentUnusable."""
-    name = type_name.removeprefix(AGENT_TYPES)
+    name = type_name.removeprefix(REPLICATED_OCF_TYPE_PREFIX)
     return _create_type(name, agent_type(f"ocf:{name}"))
 
 
@@ -345,7 +347,7 @@ def _create_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
         )
     manifest: Manifest = replace(
         single.manifest,
-        name=f"{AGENT_TYPES}{name}",
+        name=f"{REPLICATED_OCF_TYPE_PREFIX}{name}",
         display_name=f"Replicated OCF agent {single.agent}",
         description=f"{single.manifest.description} (with a replica on each node; as safe as the agent)",
         properties=tuple(one for one in single.manifest.properties if one.name != PROMOTE),

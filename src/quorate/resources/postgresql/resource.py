@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import JOB_VERB
+from quorate.model.resources.database_jobs import DATABASE_JOB_OPERATION
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
@@ -141,7 +141,11 @@ class Postgresql(ReplicatedType):
     @override
     async def control(self, verb: str, body: Json) -> Json:
         """Start a backup or restore job, or return its progress."""
-        return await self._backups.handle_job(body) if verb == JOB_VERB else await super().control(verb, body)
+        return (
+            await self._backups.handle_job(body)
+            if verb == DATABASE_JOB_OPERATION
+            else await super().control(verb, body)
+        )
 
     # ---------------------------------------------------------------- data
 

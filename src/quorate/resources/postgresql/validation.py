@@ -12,7 +12,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
+from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, NodeCheck
 from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.backups.option_checks import check_options, check_schedules
 from quorate.resources.postgresql.config.configuration import setting_lines
@@ -120,5 +120,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
         fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")
     needed = "PostgreSQL accepts the settings"
-    accepted = NodeCheck(code=VALUES_WORK, words=needed, passed=not fault, reason=fault, property="settings")
+    accepted = NodeCheck(
+        code=VALID_PROPERTIES_CHECK_CODE, words=needed, passed=not fault, reason=fault, property="settings"
+    )
     return accepted, *check_schedules(settings), *await check_options(settings, server.parent, run)

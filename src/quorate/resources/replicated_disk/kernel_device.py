@@ -20,7 +20,7 @@ from typing import Final, TypeVar
 from quorate.files import drbd
 from quorate.files.paths import create_directory, write_file
 from quorate.model.base import CorruptData, Value, decode, encode, replace
-from quorate.model.resources.replicated_disks import device_of
+from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.packages import install_hint
 from quorate.resources.replicated_disk import connection
@@ -162,7 +162,7 @@ class KernelDevice(Device):
         if fault := version_fault(drbd.PROC_DRBD.read_text()):
             raise CannotComeOnlineHere(fault)
         if drbd.read_status(settings.minor) is not None:
-            raise CannotComeOnlineHere(f"{device_of(settings.minor)} {IN_USE_MESSAGE}")
+            raise CannotComeOnlineHere(f"{drbd_device_path(settings.minor)} {IN_USE_MESSAGE}")
         await self._context.mounts.hold_replicated_disk(settings.minor)
         self._used, name = settings, drbd.resource_name(settings.minor)
         try:
@@ -207,7 +207,7 @@ class KernelDevice(Device):
                 if drbd.is_stuck_on_failed_disk(self._settings.minor, left):
                     raise ResourceFailed(f"{self._settings.device} still hangs; drain this node, and reboot it")
                 raise ResourceFailed(
-                    f"{device_of(self._minor)} is still in use; unmount it, and stop the processes that use it"
+                    f"{drbd_device_path(self._minor)} is still in use; unmount it, and stop the processes that use it"
                 )
 
     def _is_own(self) -> bool:
@@ -266,7 +266,7 @@ class KernelDevice(Device):
     async def format(self, file_system: str) -> None:
         # The force option overwrites what an interrupted attempt has left.
         await self._run_long(
-            f"mkfs.{file_system}", "-q", "-f" if file_system == "xfs" else "-F", device_of(self._minor)
+            f"mkfs.{file_system}", "-q", "-f" if file_system == "xfs" else "-F", drbd_device_path(self._minor)
         )
 
     @override

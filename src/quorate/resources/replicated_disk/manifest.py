@@ -8,12 +8,12 @@ import msgspec
 
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.model.resources.replicated_disks import REPLICATED_DISK
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import Manifest, ResourceClass
 from quorate.resources.shared_properties import DISK_TIMEOUT, number_property
 
 MANIFEST: Final = Manifest(
-    name=REPLICATED_DISK,
+    name=REPLICATED_DISK_TYPE,
     display_name="Replicated Disk",
     description="A block device on the disks of two nodes, which DRBD 8.4 keeps equal. It needs no shared storage.",
     resource_class=ResourceClass.STORAGE,

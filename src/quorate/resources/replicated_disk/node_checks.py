@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.files import drbd
 from quorate.model.resources.node_check import NodeCheck
-from quorate.model.resources.replicated_disks import device_of
+from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.model.text.amounts import format_size
 from quorate.resources.packages import install_hint
 from quorate.resources.replicated_disk.content import DiskContent, foreign_data_problem
@@ -26,7 +26,10 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
     checks = [
         _check("drbd_usable", "type", "DRBD 8.4 can be used", await _drbd_fault(settings)),
         _check(
-            "minor_free", "minor", f"{device_of(settings.minor)} is free", f"it {IN_USE_MESSAGE}" if is_taken else ""
+            "minor_free",
+            "minor",
+            f"{drbd_device_path(settings.minor)} is free",
+            f"it {IN_USE_MESSAGE}" if is_taken else "",
         ),
     ]
     try:

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.files.drbd import DrbdStatus
 from quorate.model.base import CorruptData, decode, encode
-from quorate.model.resources.replicated_disks import port_of
+from quorate.model.resources.replicated_disks import drbd_port
 from quorate.resources.replicated_disk.content import Metadata
 from quorate.resources.replicated_disk.device import Device
 from quorate.resources.replicated_disk.kernel_device import KernelDevice
@@ -153,7 +153,7 @@ class DiskReplica(ReplicatedType):
         self._is_standalone = is_allowed
 
     def _new_offer(self, peer: Replica) -> ConnectionOffer:
-        port = port_of(self.context.properties)
+        port = drbd_port(self.context.properties)
         return ConnectionOffer(source=self._address, target=peer.address, port=port, secret=secrets.token_hex(16))
 
     def _in_sync_offer(self, position: Position) -> ConnectionOffer | None:

@@ -8,7 +8,7 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.problems import Problem, error, quoted
+from quorate.model.problems import Problem, error, quote_name
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.model.text.amounts import format_amount, parse_amount
 from quorate.schema.fencing import FenceChange, FenceDeviceView, NewFenceDevice
@@ -185,7 +185,7 @@ def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str
             numbers[one.name] = value
         elif text:
             example = format_amount(getattr(_DEFAULTS, one.name) or 5000, one.unit)
-            problems.append(error("field_form", where=one.name, text=quoted(text), example=example))
+            problems.append(error("field_form", where=one.name, text=quote_name(text), example=example))
     return texts, numbers, tuple(problems)
 
 
@@ -202,7 +202,7 @@ def _parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
         words = text.split()
     pairs = {name: value for name, equals, value in (word.partition("=") for word in words) if name and equals}
     invalid = [word for word in words if word.find("=") < 1]
-    problems = [error("agent_parameter_form", where="parameters", word=quoted(word)) for word in invalid]
+    problems = [error("agent_parameter_form", where="parameters", word=quote_name(word)) for word in invalid]
     problems += [error("secret_in_field", where="parameters", property=name) for name in pairs if is_secret_name(name)]
     return {name: value for name, value in pairs.items() if not is_secret_name(name)}, tuple(problems)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.text.formatting import capitalized, pluralize, readable
+from quorate.model.text.formatting import capitalize_sentence, humanize_identifier, pluralize
 from quorate.output.availability import downtime_text, duration_text, uptime_text
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
 from quorate.web.pages.pagination import MAX_ROWS
@@ -56,7 +56,9 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
 
 def availability_row(one: GroupAvailabilityView) -> AvailabilityRow:
     """Format a group's availability in a month."""
-    causes = tuple((capitalized(readable(cause.cause)), downtime_text(cause)) for cause in one.interruptions)
+    causes = tuple(
+        (capitalize_sentence(humanize_identifier(cause.cause)), downtime_text(cause)) for cause in one.interruptions
+    )
     return AvailabilityRow(one.group, uptime_text(one), duration_text(one.interrupted_s), causes)
 
 

@@ -286,8 +286,8 @@ def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
         return f"/changes/{past.revision}/revert"
     owners = {group.name: group.owner for group in summary.status.groups}
     up = {node.name for node in summary.status.nodes if node.state == "up"}
-    left = [one for one in past.moved_groups if one.former in up and one.former != one.owner]
-    return _path_back([(one.group, one.former) for one in left if owners.get(one.group) == one.owner])
+    left = [one for one in past.moved_groups if one.previous_owner in up and one.previous_owner != one.owner]
+    return _path_back([(one.group, one.previous_owner) for one in left if owners.get(one.group) == one.owner])
 
 
 def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:

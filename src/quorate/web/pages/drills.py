@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.cluster.drills import ACTIVE, DrillKind, DrillState
-from quorate.model.text.formatting import capitalized, pluralize, seconds
+from quorate.model.cluster.drills import ACTIVE_DRILL_STATES, DrillKind, DrillState
+from quorate.model.text.formatting import capitalize_sentence, format_duration_ms, pluralize
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Field, Form
@@ -78,10 +78,10 @@ def _row(summary: ClusterSummary, one: DrillView) -> DrillRow:
         what=f"{one.kind} {one.target}",
         author=one.author or "the schedule",
         sign=_ICONS[one.state],
-        result=capitalized(one.sentence),
-        recovery=seconds(round(1000 * one.duration_s)) if one.duration_s else "",
-        groups=", ".join(f"{group.group} {seconds(group.away_ms)}" for group in one.groups),
-        is_active=one.state in ACTIVE,
+        result=capitalize_sentence(one.sentence),
+        recovery=format_duration_ms(round(1000 * one.duration_s)) if one.duration_s else "",
+        groups=", ".join(f"{group.group} {format_duration_ms(group.away_ms)}" for group in one.groups),
+        is_active=one.state in ACTIVE_DRILL_STATES,
     )
 
 

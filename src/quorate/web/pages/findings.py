@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
-from quorate.model.text.formatting import capitalized, join_names
+from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.schema.can_run import CanRunResponse, CheckView
 
 
@@ -30,7 +30,7 @@ class Findings(LocalValue):
         about = [check for check in self.checks if check.property == setting]
         if wrong := [check for check in about if not check.passed]:
             return tuple(map(_finding, wrong))
-        what = ". ".join(capitalized(check.what) for check in about)
+        what = ". ".join(capitalize_sentence(check.what) for check in about)
         return (Finding(what, passed=True),) if about else ()
 
     @property
@@ -43,7 +43,7 @@ class Findings(LocalValue):
         wrong = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
         if silent := [node for node in self.silent if node in nodes]:
             wrong.append(f"it is not known if the service can run on {join_names(silent)}")
-        return " ".join(f"{capitalized(what)}." for what in wrong)
+        return " ".join(f"{capitalize_sentence(what)}." for what in wrong)
 
 
 def findings_of(responses: Iterable[CanRunResponse]) -> Findings:

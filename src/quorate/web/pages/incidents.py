@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from quorate.model.base import LocalValue
 from quorate.model.monitoring.incident import IncidentEntry, IncidentNote, PhaseDurations
-from quorate.model.text.formatting import readable
+from quorate.model.text.formatting import humanize_identifier
 from quorate.output.changes import ChangeLine, change_line, incident_line
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import headline, outcome
@@ -48,7 +48,7 @@ def incident_page(summary: ClusterSummary, found: IncidentView, changes: PastCha
     courses = []
     for one in sorted(found.groups, key=lambda one: _total_ms(one.durations)):
         phases, whole = _phases(one.durations), _total_ms(one.durations)
-        words = "online" if one.outcome == "online" else one.why or readable(one.outcome)
+        words = "online" if one.outcome == "online" else one.why or humanize_identifier(one.outcome)
         courses.append(GroupOutage(one.group, one.owner, words, phases, whole / 1000))
     longest_s = max((course.seconds for course in courses), default=0.0)
     step_s = max(1, math.ceil(longest_s / 7))

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.text.formatting import join_names, pluralize, readable
+from quorate.model.text.formatting import humanize_identifier, join_names, pluralize
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.networks import PathMatrix, PathView
 from quorate.schema.objects import NetworkView
@@ -117,7 +117,7 @@ def _row(network: NetworkView, order: Mapping[str, int]) -> NetworkRow:
     return NetworkRow(
         network.name,
         network.state == "up",
-        readable(network.state),
+        humanize_identifier(network.state),
         USED_BY.get(network.role, network.role),
         ", ".join(network.prefixes),
         "not for heartbeats" if place is None else ORDINALS[place] if place < len(ORDINALS) else str(place + 1),

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, Severity
-from quorate.model.text.formatting import capitalized, join_names, pluralize
+from quorate.model.text.formatting import capitalize_sentence, join_names, pluralize
 from quorate.output.badges import group_badge, node_badge
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
 from quorate.output.cluster_summary import (
@@ -218,7 +218,7 @@ def _change_card(summary: ClusterSummary, last: IncidentView | None) -> SummaryC
             Indicator("on", "No failures are recorded.") if is_well else Indicator("off", "No failover is recorded.")
         )
         return SummaryCard(question, answer, "The last changes are listed below.")
-    more = f"{capitalized(outcome(last))}."
+    more = f"{capitalize_sentence(outcome(last))}."
     if down := [node.name for node in summary.status.nodes if node.name in last.nodes and node.state == "down"]:
         more += f" {join_names(down)} {'is' if len(down) == 1 else 'are'} still down."
     return SummaryCard(

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem
-from quorate.model.text.formatting import capitalized, join_names
+from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.output.badges import node_badge, resource_badge
 from quorate.output.cluster_summary import (
     ClusterSummary,
@@ -147,7 +147,9 @@ def _with_settings(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[
 
 def _sentences(texts: Iterable[str], names: Collection[str]) -> tuple[str, ...]:
     """Format texts as sentences. A leading name from `names` is not capitalized."""
-    return tuple(f"{(text if text.split()[0] in names else capitalized(text)).removesuffix('.')}." for text in texts)
+    return tuple(
+        f"{(text if text.split()[0] in names else capitalize_sentence(text)).removesuffix('.')}." for text in texts
+    )
 
 
 def resource_panel(resource: ResourceView, found: ResourceExplanation, log: LogExcerpt | None) -> ProblemPanel | None:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.quorum.configuration import QuorumModel, StorageKind
+from quorate.model.quorum.configuration import QuorumModel, QuorumStorageKind
 from quorate.model.text.formatting import pluralize
 from quorate.web.pages.dialog import Dialog, Field
 
@@ -21,7 +21,7 @@ class QuorumChoice(LocalValue):
     model: QuorumModel
     option: str = ""
     """The option that holds the address or path of the witness or shared storage."""
-    kind: StorageKind = ""
+    kind: QuorumStorageKind = ""
     question: str = ""
     example: str = ""
     needs_two_nodes: bool = False

@@ -12,9 +12,9 @@ from typing import Final
 from urllib.parse import quote, urlencode
 
 from quorate.model.base import LocalValue
-from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common
+from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_property
 from quorate.model.resources.names import full_name
-from quorate.model.text.formatting import capitalized
+from quorate.model.text.formatting import capitalize_sentence
 from quorate.output.actions import ACTIONS, Kind
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
@@ -85,7 +85,7 @@ def remedy_of(text: str) -> Remedy:
         return f", {does}" if _CONDITION.search(text, 0, found.start()) else ""
 
     words = _COMMAND.sub(without_command, text).removesuffix(".")
-    return Remedy(f"{capitalized(words)}.", tuple(dict.fromkeys(buttons)))
+    return Remedy(f"{capitalize_sentence(words)}.", tuple(dict.fromkeys(buttons)))
 
 
 def _button(argv: Sequence[str]) -> Button | None:
@@ -96,7 +96,7 @@ def _button(argv: Sequence[str]) -> Button | None:
             return view_button("nodes", name)
         case ["replica", "list", name]:
             return view_button("groups", name)
-        case ["resource", "set", name, pair] if find_common(RESOURCE_PROPERTIES, pair.partition("=")[0]):
+        case ["resource", "set", name, pair] if find_common_property(RESOURCE_PROPERTIES, pair.partition("=")[0]):
             setting, _, value = pair.partition("=")
             return _setting("resource", name, setting, value.split())
         case ["logs", name, *_] if name != "--runs":

@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
-from quorate.model.resources.node_values import AT, property_of
+from quorate.model.resources.node_values import OVERRIDE_SEPARATOR, override_property_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import ResourceView
 from quorate.schema.properties import PropertyView
@@ -141,7 +141,9 @@ def change_resource_dialog(
 
 
 def _node_text(current: Mapping[str, PropertyValue]) -> str:
-    return shlex.join(f"{key}={format_value(value)}" for key, value in sorted(current.items()) if AT in key)
+    return shlex.join(
+        f"{key}={format_value(value)}" for key, value in sorted(current.items()) if OVERRIDE_SEPARATOR in key
+    )
 
 
 def _changed_node_values(
@@ -153,10 +155,12 @@ def _changed_node_values(
     except ValueError:  # the user is still typing a quoted value
         words = text.split()
     typed = {key: value for key, _, value in (word.partition("=") for word in words)}
-    previous = {key: format_value(value) for key, value in current.items() if AT in key}
+    previous = {key: format_value(value) for key, value in current.items() if OVERRIDE_SEPARATOR in key}
     kinds = {one.name: one.kind for one in _known(chosen)}
     return {
-        key if AT in key else key + AT: parse_value(kinds.get(property_of(key), ""), typed.get(key, ""))
+        key if OVERRIDE_SEPARATOR in key else key + OVERRIDE_SEPARATOR: parse_value(
+            kinds.get(override_property_name(key), ""), typed.get(key, "")
+        )
         for key in previous | typed
         if typed.get(key) != previous.get(key)
     }

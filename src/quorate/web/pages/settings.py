@@ -8,12 +8,12 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.common_properties import CLASSES, find_common
+from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
 from quorate.model.history.changes import ObjectChange
-from quorate.model.resources.node_values import AT, node_of, property_of
-from quorate.model.resources.properties import PropertyDefinition, PropertyValue, with_unit
+from quorate.model.resources.node_values import OVERRIDE_SEPARATOR, override_node, override_property_name
+from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
 from quorate.model.text.amounts import format_amount
-from quorate.model.text.formatting import capitalized, readable
+from quorate.model.text.formatting import capitalize_sentence, humanize_identifier
 from quorate.output.property_value import split_list, value_text
 from quorate.schema.properties import PropertyView
 
@@ -107,13 +107,13 @@ def format_value(value: PropertyValue, unit: str = "") -> str:
 
 def definition_of(kind: str, name: str) -> PropertyDefinition | None:
     """Return the definition of a property that all objects of this kind have, or None if it is unknown."""
-    return find_common(CLASSES[kind].settable, name) if kind in CLASSES else None
+    return find_common_property(PROPERTY_SCHEMAS[kind].settable, name) if kind in PROPERTY_SCHEMAS else None
 
 
 def format_setting(kind: str, name: str, value: PropertyValue) -> str:
     """Format a setting's value as users type it, such as `1 h` or `never`."""
     definition = definition_of(kind, name)
-    return format_value(value if definition is None else with_unit(definition, value))
+    return format_value(value if definition is None else format_property_value(definition, value))
 
 
 def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
@@ -125,9 +125,11 @@ def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
 
 def label(name: str) -> str:
     """Return a setting's display label. The unit suffix is dropped, because the value shows the unit."""
-    if AT in name:
-        return f"{label(property_of(name))} on {node_of(name)}"
-    return capitalized(_LABELS.get(name) or readable(re.sub(r"_(ms|s|min|h|days|kib|mib|bytes)$", "", name)))
+    if OVERRIDE_SEPARATOR in name:
+        return f"{label(override_property_name(name))} on {override_node(name)}"
+    return capitalize_sentence(
+        _LABELS.get(name) or humanize_identifier(re.sub(r"_(ms|s|min|h|days|kib|mib|bytes)$", "", name))
+    )
 
 
 def section_of(name: str) -> str:
@@ -166,7 +168,7 @@ def value_changes(objects: Iterable[ObjectChange]) -> tuple[ValueChanges, ...]:
 
     return tuple(
         ValueChanges(
-            f"{capitalized(readable(one.kind))} {one.name}",
+            f"{capitalize_sentence(humanize_identifier(one.kind))} {one.name}",
             one.action,
             tuple(
                 (label(it.field.rpartition(".")[2]), text(one, it.field, it.before), text(one, it.field, it.after))

@@ -22,9 +22,9 @@ from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.base import replace as changed
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
-from quorate.model.quorum.member_log import MemberLog
-from quorate.model.records import CommitResult, KeyValue, Position, StoreSnapshot
-from quorate.model.resources.workload import NO_FLAGS, GroupSpec, ResourceFlags, ResourceState
+from quorate.model.quorum.member_log import RaftLogPosition
+from quorate.model.records import CommitResult, KeyValue, StorePosition, StoreSnapshot
+from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, GroupSpec, ResourceFlags, ResourceState
 from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.runtime.overriding import override
 from simulator.member_disk import MemberDisk
@@ -49,7 +49,7 @@ class RenewsWhileSuspected(Membership):
         if isinstance(outcome, ResponseOutcome) and isinstance(outcome.result, StoreSnapshot):
             items = tuple(
                 replace(item, value=encode(_unsuspected(decode(item.value, MemberRecord))))
-                if item.key == keys.member(self.node)
+                if item.key == keys.member_key(self.node)
                 else item
                 for item in outcome.result.items
             )
@@ -193,7 +193,7 @@ class IgnoresRequiredProof(DaemonDecisions):
     """Broken rule: a group starts on another node without the proof that it requires."""
 
     @override
-    def on_full_read(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
+    def on_full_read(self, position: StorePosition, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
         super().on_full_read(position, [_without_proof(item) for item in items], sent_at)
 
 
@@ -232,7 +232,7 @@ class IgnoresFailedStop(DaemonDecisions):
 
     @override
     def on_resource_state(
-        self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
+        self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS
     ) -> None:
         super().on_resource_state(group, resource, "offline" if state == "unable_to_stop" else state, detail, flags)
 
@@ -244,7 +244,7 @@ class VotesWithOldDisk(MemberDisk):
     """Broken rule: a database member votes although its disk is older than what other nodes saw of it."""
 
     @override
-    def _decide(self, own: MemberLog, report: Report, waited_s: float) -> None:
+    def _decide(self, own: RaftLogPosition, report: Report, waited_s: float) -> None:
         self.runs = True
 
 

@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.problems import Problem, Refused
 from quorate.model.records import Put
-from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.schema.nodes import EvictRequest
 from simulator.cluster import SimCluster
@@ -61,7 +61,7 @@ class Site(SimCluster):
         self._changes = itertools.count(1)
         self.evicted: set[int] = set()
         for number in self.nodes:
-            self.put(f"{keys.STATUS}{number}/types", TypesStatus(versions={"sim": "1"}))
+            self.put(f"{keys.STATUS}{number}/types", ResourceTypesStatus(versions={"sim": "1"}))
 
     def wait(self, for_s: float, until: Callable[[], object] = lambda: False) -> None:
         """Let the cluster run for some seconds, or until the condition is true."""

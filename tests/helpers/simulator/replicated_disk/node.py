@@ -20,7 +20,7 @@ from quorate.files.drbd import DrbdStatus
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, ReplicaStatus, ReplicationRecord
-from quorate.model.resources.resource_type import complete_properties
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.model.resources.workload import Assignment
 from quorate.resources.replicated_disk.manifest import MANIFEST
 from quorate.resources.replicated_disk.resource import ReplicatedDisk
@@ -67,7 +67,7 @@ class _Values:
 
 class _Context(RecordingContext):
     def __init__(self, node: str, values: object, properties: Mapping[str, PropertyValue]) -> None:
-        super().__init__(complete_properties(MANIFEST, {"device": "/dev/vdb", **properties}), {})
+        super().__init__(resolve_properties(MANIFEST, {"device": "/dev/vdb", **properties}), {})
         self.node, self.stored_values = node, values
 
 

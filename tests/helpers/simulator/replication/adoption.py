@@ -7,7 +7,7 @@ from enum import Enum
 
 from quorate.core.replication.adoption import AdoptData, adoption_number, adoption_step, data_identity, with_adoption
 from quorate.model.base import replace
-from quorate.model.resources.replication import Adoption, ReplicaStatus, ReplicationRecord
+from quorate.model.resources.replication import DataAdoption, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment
 from quorate.runtime.overriding import override
 from simulator.replication.cluster_records import STATUS, Write
@@ -61,7 +61,7 @@ class AdoptingDatabase(ReplicatedDatabase):
                 return
             for one in previous:
                 one.primary = None
-        made = with_adoption(record, Adoption(node=node.number), self.nodes, records.statuses.values())
+        made = with_adoption(record, DataAdoption(node=node.number), self.nodes, records.statuses.values())
         source = self.chance.choice(list(self.nodes.values())).disk.log
         name, log = "data", source[: self.chance.randint(0, len(source))]
         if self.chance.random() < 0.3:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from quorate.core.replication.durability import ActiveSyncSetting
-from quorate.model.resources.replication import CommitQuorum, Position
+from quorate.model.resources.replication import CommitQuorum, ReplicationPosition
 from simulator.replication.cluster_records import Records
 
 
@@ -65,6 +65,6 @@ class Node:
     """The revision of this node's last write that was answered. The node decides nothing before it has read that."""
 
 
-def position_of(log: tuple[Change, ...]) -> Position:
+def position_of(log: tuple[Change, ...]) -> ReplicationPosition:
     """Return the position of the newest change in a log."""
     return (log[-1].generation, len(log)) if log else ()

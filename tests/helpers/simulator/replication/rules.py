@@ -15,7 +15,7 @@ from quorate.core.replication.choice import (
 )
 from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.base import replace
-from quorate.model.resources.replication import Position, ReplicaStatus, ReplicationRecord
+from quorate.model.resources.replication import ReplicaStatus, ReplicationPosition, ReplicationRecord
 
 
 class Broken(Enum):
@@ -87,14 +87,16 @@ class ChoiceRules:
 
     def positions(
         self, record: ReplicationRecord, statuses: Mapping[int, ReplicaStatus], number: int
-    ) -> dict[int, Position]:
+    ) -> dict[int, ReplicationPosition]:
         """Return the positions that count for a choice under this number, by node."""
         if self.broken is Broken.INCOMPLETE_COUNTS:
             statuses = {node: replace(status, complete=True, data=record.data) for node, status in statuses.items()}
             record = replace(record, incomplete=())
         return reported_positions(statuses, record, number)
 
-    def chosen(self, record: ReplicationRecord, positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
+    def chosen(
+        self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]
+    ) -> int:
         """Return the node that becomes primary if only these replicas answer; 0 if they are not enough."""
         missing = missing_reports(record, positions)
         if self.broken is Broken.FEWER_ANSWERS:
@@ -111,7 +113,7 @@ class ChoiceRules:
         return most_advanced_node(positions, preferred)
 
     def chosen_after_loss(
-        self, record: ReplicationRecord, positions: Mapping[int, Position], preferred: Sequence[int]
+        self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]
     ) -> int:
         """Return the node that becomes primary if the loss of changes is acceptable, and only these replicas answer."""
         if self.broken is Broken.ANY_ANSWER_AFTER_LOSS:
@@ -120,7 +122,7 @@ class ChoiceRules:
         return most_advanced_node(positions, preferred) if positions else 0
 
     def record_of(
-        self, record: ReplicationRecord, primary: int, positions: Mapping[int, Position], *, after_loss: bool
+        self, record: ReplicationRecord, primary: int, positions: Mapping[int, ReplicationPosition], *, after_loss: bool
     ) -> ReplicationRecord:
         """Return the record that makes this node the primary."""
         positions = positions if after_loss else self._candidates(record, positions)
@@ -129,11 +131,15 @@ class ChoiceRules:
             return replace(made, durability=made.durability[-1:])
         return made
 
-    def _candidates(self, record: ReplicationRecord, positions: Mapping[int, Position]) -> Mapping[int, Position]:
+    def _candidates(
+        self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
+    ) -> Mapping[int, ReplicationPosition]:
         positions = self.may_lead(record, positions)
         return positions if self.broken is Broken.GIVEN_UP_COUNTS else without_discarded(record, positions)
 
-    def may_lead(self, record: ReplicationRecord, positions: Mapping[int, Position]) -> Mapping[int, Position]:
+    def may_lead(
+        self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
+    ) -> Mapping[int, ReplicationPosition]:
         """Return the answers of the replicas that can become primary."""
         if self.broken is Broken.NEVER_PRIMARY_IS_CHOSEN:
             return positions

@@ -6,7 +6,7 @@ from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import Put
-from quorate.model.resources.workload import GroupIntent, Move
+from quorate.model.resources.workload import GroupIntent, GroupMoveRequest
 from simulator.machine import ProcessName
 from simulator.scenarios.scripts import confirm, coordinator, isolate
 from simulator.world import World
@@ -56,7 +56,7 @@ def stuck_stop(world: World) -> None:
         owner = next(n for n, node in world.nodes.items() if ("g1", "g1a") in node.host.states)
         world.nodes[owner].host.stuck["g1", "g1a"] = world.now + 6.0
         (item,) = world.engine.read(keys=[key]).items
-        move = Move(id="stuck", to=next(n for n in world.nodes if n not in (owner, acting)))
+        move = GroupMoveRequest(id="stuck", to=next(n for n in world.nodes if n not in (owner, acting)))
         intent = replace(decode(item.value, GroupIntent, key), move=move)
         world.store.execute((), (Put(key, encode(intent)),))
         world.disturb(6.0)

@@ -154,7 +154,7 @@ def confirm(world: World, asked: int, victim: int) -> None:
         return
 
     def look() -> None:
-        item = world.engine.read(keys=[keys.member(victim)]).items[0]
+        item = world.engine.read(keys=[keys.member_key(victim)]).items[0]
         record = decode(item.value, MemberRecord, item.key)
         assert record.proof == "confirmed", (
             f"the node was not declared down by the confirmation of the operator: {record}"

@@ -44,7 +44,7 @@ def declaration_executes_late(world: World) -> None:
     victim = 3
 
     def script(node: int, writes: Sequence[Write]) -> str:
-        members = [w for w in writes if isinstance(w, Put) and w.key == keys.member(victim)]
+        members = [w for w in writes if isinstance(w, Put) and w.key == keys.member_key(victim)]
         if not members:
             return ""
         record = decode(members[0].value, MemberRecord)
@@ -71,7 +71,7 @@ def suspected_unconfirmed(world: World) -> None:
     deaf_channel(world)
 
     def script(node: int, writes: Sequence[Write]) -> str:
-        own = any(w.key == keys.member(node) for w in writes)
+        own = any(w.key == keys.member_key(node) for w in writes)
         return "never" if own and 6.0 < world.now < 16.0 else ""
 
     world.store.commit_script = script
@@ -134,13 +134,13 @@ def old_refusal(world: World) -> None:
 
 def is_up(write: Write, node: int) -> bool:
     """Return True if `write` records the node as up, without a suspicion."""
-    known = decode(write.value, MemberRecord) if isinstance(write, Put) and write.key == keys.member(node) else None
+    known = decode(write.value, MemberRecord) if isinstance(write, Put) and write.key == keys.member_key(node) else None
     return known is not None and known.state == "up" and known.suspicion is None
 
 
 def is_down(write: Write, node: int) -> bool:
     """Return True if `write` records the node as down."""
-    known = decode(write.value, MemberRecord) if isinstance(write, Put) and write.key == keys.member(node) else None
+    known = decode(write.value, MemberRecord) if isinstance(write, Put) and write.key == keys.member_key(node) else None
     return known is not None and known.state == "down"
 
 

@@ -11,8 +11,8 @@ from quorate.control.execution import change
 from quorate.control.groups.group import start_group
 from quorate.core.authority.step_context import CommitRequest
 from quorate.model import keys
-from quorate.model.cluster.membership import FormingRecord
-from quorate.model.records import Position, Put, WatchEvent
+from quorate.model.cluster.membership import ClusterFormationRecord
+from quorate.model.records import Put, StorePosition, WatchEvent
 from quorate.node.service.decisions.coordinator import Coordinator
 
 Command = change.Transaction[change.ChangeResult]
@@ -22,7 +22,7 @@ APART: Final = {"anti_affinity_class_names": ("apart",), "anti_affinity_enforced
 
 def formed(nodes: int = 3) -> Cluster:
     cluster = Cluster(nodes)
-    cluster.put(keys.FORMED, FormingRecord(epoch=1, at_s=1.0))
+    cluster.put(keys.CLUSTER_FORMATION, ClusterFormationRecord(epoch=1, at_s=1.0))
     return cluster
 
 
@@ -33,7 +33,7 @@ def execute(cluster: Cluster, request: CommitRequest | Command, revisions: dict[
     cluster.revision += 1
     changes = [WatchEvent(one.key, one.value, cluster.revision) for one in request.writes if isinstance(one, Put)]
     revisions.update({one.key: cluster.revision for one in changes})
-    cluster.view.apply(Position(1, cluster.revision), changes)
+    cluster.view.apply(StorePosition(1, cluster.revision), changes)
     return True
 
 

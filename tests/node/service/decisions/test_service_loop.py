@@ -20,15 +20,15 @@ from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
-from quorate.model.records import Absent, CommitResult, KeyValue, Position, Put, Unchanged, WatchEvent
+from quorate.model.records import CommitResult, KeyAbsent, KeyUnchanged, KeyValue, Put, StorePosition, WatchEvent
 from quorate.model.resources.maintenance import ResourceMaintenance
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
+    GroupMoveRequest,
     GroupSpec,
     GroupStatus,
-    Move,
     ResourceFlags,
     ResourceSpec,
     ResourceStatus,
@@ -53,15 +53,15 @@ def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisio
         f"{keys.SPEC_NODE}1": NodeSpec(node=1, name="n1"),
         f"{keys.SPEC_NODE}2": NodeSpec(node=2, name="n2"),
         keys.COORDINATOR: CoordinatorRecord(node=1, epoch=1),
-        keys.member(1): MemberRecord(node=1, state="up", incarnation="1.a"),
-        keys.member(2): MemberRecord(node=2, state="up", incarnation="2.a"),
+        keys.member_key(1): MemberRecord(node=1, state="up", incarnation="1.a"),
+        keys.member_key(2): MemberRecord(node=2, state="up", incarnation="2.a"),
         f"{keys.SPEC_GROUP}g": GroupSpec(id="g", name="g"),
         f"{keys.INTENT_GROUP}g": GroupIntent(persistent_state=True),
         f"{keys.SPEC_RESOURCE}r": ResourceSpec(id="r", name="r", type="t", group="g"),
         f"{keys.ASSIGNMENT}g": Assignment(group="g", owner=2, incarnation="2.a", number=4),
     }
     changes = [WatchEvent(key, encode(value), 10 + n) for n, (key, value) in enumerate(written.items())]
-    loop.on_watch(Position(1, 30), changes)
+    loop.on_watch(StorePosition(1, 30), changes)
     loop.on_report(replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True)))
     return loop
 
@@ -89,13 +89,15 @@ def statuses(loop: DaemonDecisions) -> CommitRequest:
 
 def test_group_state_is_written_only_if_incarnation_and_old_state_are_the_same() -> None:
     """Simulation seed 93 of 22 November: a late request undid a newer fact, and a group was never started again."""
-    key = keys.status_group(2, "g")
+    key = keys.group_status_key(2, "g")
     first = statuses(owner_of_a_group())
-    assert Unchanged(keys.member(2), 14) in first.guards
-    assert Absent(key) in first.guards
+    assert KeyUnchanged(keys.member_key(2), 14) in first.guards
+    assert KeyAbsent(key) in first.guards
     loop = owner_of_a_group()
-    loop.on_watch(Position(1, 31), [WatchEvent(key, encode(GroupStatus(group="g", incarnation="2.z", number=1)), 31)])
-    assert Unchanged(key, 31) in statuses(loop).guards
+    loop.on_watch(
+        StorePosition(1, 31), [WatchEvent(key, encode(GroupStatus(group="g", incarnation="2.z", number=1)), 31)]
+    )
+    assert KeyUnchanged(key, 31) in statuses(loop).guards
 
 
 def test_final_resource_state_is_written_at_once_and_a_passing_one_later() -> None:
@@ -119,7 +121,7 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
         number=3,
         resources={"r": ResourceStatus(state="offline", start_ms=900, stop_ms=300)},
     )
-    loop.on_watch(Position(1, 31), [WatchEvent(keys.status_group(1, "g"), encode(previous), 31)])
+    loop.on_watch(StorePosition(1, 31), [WatchEvent(keys.group_status_key(1, "g"), encode(previous), 31)])
     loop.step(1.0)
     loop.take_outputs()
     loop.on_resource_state("g", "r", "online", "")
@@ -129,8 +131,8 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
     assert isinstance(write, Put)
     written = decode(write.value, GroupStatus, write.key)
     assert (written.resources["r"].start_ms, written.resources["r"].stop_ms) == (50, 300)
-    loop.on_watch(Position(1, 32), [WatchEvent(write.key, write.value, 32)])
-    loop.on_outcome(sent.id, ResponseOutcome(1.05, CommitResult(Position(1, 32), succeeded=True)), 1.1)
+    loop.on_watch(StorePosition(1, 32), [WatchEvent(write.key, write.value, 32)])
+    loop.on_outcome(sent.id, ResponseOutcome(1.05, CommitResult(StorePosition(1, 32), succeeded=True)), 1.1)
     loop.step(2.0)
     assert not statuses_in(loop.take_outputs())
 
@@ -139,7 +141,7 @@ def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() 
     """A client that waits for its request must not take an older state for the result."""
     loop = owner_of_a_group()
     loop.on_watch(
-        Position(1, 31), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(GroupIntent(persistent_state=False)), 31)]
+        StorePosition(1, 31), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(GroupIntent(persistent_state=False)), 31)]
     )
     loop.step(1.0)
     asked = [output.request for output in loop.take_outputs() if isinstance(output, StoreRequest)]
@@ -151,11 +153,11 @@ def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() 
 @pytest.mark.conformance("ST-05")
 def test_group_that_must_move_to_another_node_is_not_started_here_first() -> None:
     loop = owner_of_a_group()
-    key, intent = f"{keys.INTENT_GROUP}g", GroupIntent(persistent_state=True, move=Move(id="m", to=1))
-    loop.on_watch(Position(1, 31), [WatchEvent(key, encode(intent), 31)])
+    key, intent = f"{keys.INTENT_GROUP}g", GroupIntent(persistent_state=True, move=GroupMoveRequest(id="m", to=1))
+    loop.on_watch(StorePosition(1, 31), [WatchEvent(key, encode(intent), 31)])
     loop.step(1.0)
     assert not [output for output in loop.take_outputs() if isinstance(output, HostCommand)]
-    loop.on_watch(Position(1, 32), [WatchEvent(key, encode(GroupIntent(persistent_state=True)), 32)])
+    loop.on_watch(StorePosition(1, 32), [WatchEvent(key, encode(GroupIntent(persistent_state=True)), 32)])
     loop.step(1.0)
     assert [output for output in loop.take_outputs() if isinstance(output, HostCommand)], "the move was refused"
 
@@ -172,7 +174,7 @@ def test_host_is_told_when_maintenance_of_its_resource_begins_and_ends() -> None
     def set_intent(number: int, revision: int) -> None:
         held = ResourceMaintenance(author="ann", number=number, until_s=130.0)
         intent = GroupIntent(persistent_state=True, resource_maintenance={"r": held})
-        loop.on_watch(Position(1, revision), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(intent), revision)])
+        loop.on_watch(StorePosition(1, revision), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(intent), revision)])
 
     loop.on_resource_state("g", "r", "online", "")
     set_intent(3, 31)
@@ -214,7 +216,7 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
     spec = ResourceSpec(id="r", name="r", type="t", group="g", is_replicated=True)
     elsewhere = Assignment(group="g", owner=1, incarnation="1.a", number=5)
     loop.on_watch(
-        Position(1, 32),
+        StorePosition(1, 32),
         [
             WatchEvent(f"{keys.SPEC_RESOURCE}r", encode(spec), 31),
             WatchEvent(f"{keys.ASSIGNMENT}g", encode(elsewhere), 32),
@@ -263,7 +265,7 @@ def own_stop_taken_back(order: Order) -> bool:
     """Return True if a service that starts with this order removes *stopping* from the intent of its node."""
     loop = new_service()
     loop.on_report(replace(REPORT, incarnation=order.incarnation, order=order))
-    loop.on_watch(Position(1, 30), [WatchEvent(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
+    loop.on_watch(StorePosition(1, 30), [WatchEvent(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
     loop.clear_stopping()
     assert loop.being_stopped == bool(order.incarnation)
     return any(
@@ -287,10 +289,10 @@ def test_first_full_read_renews_the_lease_if_the_node_is_up_in_this_incarnation(
     loop.on_report(replace(REPORT, serial=4, lease_until=1.1, acting=True, order=order))
     written = {
         keys.COORDINATOR: CoordinatorRecord(node=2, epoch=3),
-        keys.member(2): MemberRecord(node=2, state="up", incarnation=life),
+        keys.member_key(2): MemberRecord(node=2, state="up", incarnation=life),
     }
     items = [KeyValue(key, encode(value), 10 + n, 10 + n) for n, (key, value) in enumerate(written.items())]
-    loop.on_full_read(Position(1, 30), items, sent_at=0.9)
+    loop.on_full_read(StorePosition(1, 30), items, sent_at=0.9)
     loop.step(1.0)
     renewals = [output for output in loop.take_outputs() if isinstance(output, Renewal)]
     assert renewals == ([Renewal("2.a", 3, 0.9)] if life == "2.a" else [])
@@ -304,13 +306,15 @@ def test_unit_that_is_added_to_a_running_group_starts_only_after_it_has_stopped_
 
     def report(node: int, state: UnitState, revision: int) -> None:
         status = UnitsStatus(node=node, incarnation=f"{node}.a", units={"nginx.service": state})
-        loop.on_watch(Position(1, revision), [WatchEvent(keys.status(node, "units"), encode(status), revision)])
+        loop.on_watch(
+            StorePosition(1, revision), [WatchEvent(keys.node_status_key(node, "units"), encode(status), revision)]
+        )
 
     loop = owner_of_a_group()
     assert started() == ["r"]
     loop.on_resource_state("g", "r", "online", "")
     unit = ResourceSpec(id="u", name="u", type="systemd:nginx", group="g")
-    loop.on_watch(Position(1, 31), [WatchEvent(f"{keys.SPEC_RESOURCE}u", encode(unit), 31)])
+    loop.on_watch(StorePosition(1, 31), [WatchEvent(f"{keys.SPEC_RESOURCE}u", encode(unit), 31)])
     report(1, "running", 32)
     report(2, "controlled", 33)
     assert started() == []

@@ -67,7 +67,7 @@ def backup(
 
         form = new_scrypt_parameters()
         key = derive_backup_key(pass_phrase_file, form, ask=ask, new=True)
-        _write(session, target, BackupRequest(pass_phrase=form, key=key) if key else BackupRequest(), reason)
+        _write(session, target, BackupRequest(passphrase=form, key=key) if key else BackupRequest(), reason)
 
 
 def _write(session: Session, target: str, request: BackupRequest, reason: str) -> None:
@@ -118,7 +118,7 @@ def _check(session: Session, path: Path) -> None:
 def _print_secrets(manifest: BackupManifest) -> None:
     if manifest.missing_secrets:
         echo(f"secrets that are not in the backup: {', '.join(manifest.missing_secrets)}")
-    elif manifest.pass_phrase is not None:
+    elif manifest.passphrase is not None:
         echo("to restore the secrets of this backup, you need its pass phrase")
 
 
@@ -166,12 +166,14 @@ def show_snapshot(session: Session, path: str | None) -> None:
 def _age_s(at: str, copy_path: Path) -> float:
     from datetime import UTC, datetime
 
-    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.problems import Refused, error, quote_name
 
     try:
         return (datetime.now(UTC) - datetime.fromisoformat(at)).total_seconds()
     except (ValueError, TypeError, OverflowError) as problem:
-        raise Refused([error("copy_time_damaged", where=str(copy_path), file=copy_path, time=quoted(at))]) from problem
+        raise Refused(
+            [error("copy_time_damaged", where=str(copy_path), file=copy_path, time=quote_name(at))]
+        ) from problem
 
 
 def _print_snapshot(shown: SnapshotView) -> None:

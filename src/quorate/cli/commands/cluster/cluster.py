@@ -211,7 +211,7 @@ def upgrade(
       quorate cluster upgrade --command "ssh {node} sudo apt-get upgrade --yes" --reboot "ssh {node} sudo reboot"
     """
     from quorate.cli.rolling_upgrade import RollingUpgrade, shell_operators, unknown_placeholders
-    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.problems import Refused, error, quote_name
 
     if wrong := unknown_placeholders(f"{command} {reboot or ''}"):
         raise Refused([error("upgrade_placeholder", placeholder=name) for name in wrong])
@@ -234,7 +234,7 @@ def upgrade(
     order = steps.order()
     if unknown := [name for name in nodes if name not in {node.name for node in order}]:
         known = ", ".join(node.name for node in order)
-        raise Refused([error("name_unknown", where="node", kind="node", name=quoted(unknown[0]), known=known)])
+        raise Refused([error("name_unknown", where="node", kind="node", name=quote_name(unknown[0]), known=known)])
     wanted = [node for node in order if not nodes or node.name in nodes]
     for node in wanted:
         steps.upgrade(node)

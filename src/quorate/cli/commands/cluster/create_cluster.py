@@ -127,7 +127,7 @@ def create(
 def _create_locally(session: Session, options: SetupOptions) -> None:
     import ipaddress
 
-    from quorate.model.base import replace, with_all_fields
+    from quorate.model.base import replace, to_builtins_with_defaults
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.create import create_cluster
     from quorate.node.setup.progress import SetupProgress
@@ -135,7 +135,7 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
 
     def report(progress: SetupProgress) -> None:
         if session.as_json:
-            echo_json(with_all_fields(progress), err=True)
+            echo_json(to_builtins_with_defaults(progress), err=True)
         elif progress.type == "end" and progress.severity == "info":
             echo_step(f"{progress.percent:3} %  {progress.phase}: done")
 
@@ -265,12 +265,12 @@ def short_host_name() -> str:
 
 def parse_number_pairs(option: str, given: tuple[str, ...]) -> dict[str, int]:
     """Parse `NAME=NUMBER` options into a dictionary. Raise Refused if one is malformed."""
-    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.problems import Refused, error, quote_name
 
     pairs = parse_pairs(option, given, "NAME=NUMBER")
     wrong = {name: text for name, text in pairs.items() if not text.isdigit()}
     if wrong:
         raise Refused(
-            [error("number_form", option=option, name=name, value=quoted(text)) for name, text in wrong.items()]
+            [error("number_form", option=option, name=name, value=quote_name(text)) for name, text in wrong.items()]
         )
     return {name: int(text) for name, text in pairs.items()}

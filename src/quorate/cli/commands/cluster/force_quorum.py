@@ -12,7 +12,7 @@ import click
 from quorate.cli.questions import prompt
 from quorate.cli.session import Session, local_command, print_problem, reject_empty
 from quorate.cli.terminal import echo
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.runtime.own_programs import start_command
 
 
@@ -58,7 +58,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     import asyncio
     from datetime import UTC, datetime
 
-    from quorate.model.problems import Refused, error, quoted, warning
+    from quorate.model.problems import Refused, error, quote_name, warning
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.force_quorum import force_quorum as force
     from quorate.node.setup.force_quorum_plan import plan_forcing
@@ -80,7 +80,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     if not confirmed:
         confirmed = prompt("Type the name of the cluster to confirm that the absent nodes are off", f"--cluster {name}")
     if confirmed != name:
-        raise Refused([error("cluster_name_differs", given=quoted(confirmed), cluster=name)])
+        raise Refused([error("cluster_name_differs", given=quote_name(confirmed), cluster=name)])
     at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
     author = os.environ.get("SUDO_USER") or "root"
 
@@ -93,7 +93,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
         return session.print_json(
             {"cluster": name, "node": plan.own.name, "without": plan.names, "revision": revision, "data_at": data_at}
         )
-    echo(f"cluster {name} now uses the data of {with_kind(plan.own.name)}, at revision {revision}")
+    echo(f"cluster {name} now uses the data of {with_node_prefix(plan.own.name)}, at revision {revision}")
     echo(f"next: start this node: {start_command()}")
     echo("the other nodes set their own data aside and join as soon as they hear this node")
     echo("start a lost node only while it can reach this node; otherwise it may run the groups a second time")

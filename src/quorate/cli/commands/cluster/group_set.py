@@ -84,12 +84,12 @@ def _request(
     delay_s: int | None,
     description: str | None,
 ) -> object:
-    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.problems import Refused, error, quote_name
     from quorate.schema.group_sets import ALL_GROUPS, GroupSetRequest
 
     counts = {"majority": 0, "all": ALL_GROUPS}
     if count is not None and count not in counts and not count.isdigit():
-        raise Refused([error("startup_count_form", count=quoted(count))])
+        raise Refused([error("startup_count_form", count=quote_name(count))])
     return GroupSetRequest(
         name=name,
         groups=split_names(groups) if groups is not None else None,

@@ -78,7 +78,7 @@ def restore(
     from quorate.model.backup.restore import RestoreRequest, RestoreResult
 
     backup = read_valid_backup(file)[0]
-    form = backup.manifest.pass_phrase
+    form = backup.manifest.passphrase
     request = RestoreRequest(
         archive=_without_unused_entries(backup),
         key=derive_backup_key(pass_phrase_file, form, ask=ask) if form is not None else "",

@@ -17,7 +17,7 @@ from quorate.cli.terminal import echo, print_page
 from quorate.runtime.own_programs import start_command
 
 if TYPE_CHECKING:
-    from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
+    from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
     from quorate.wire.join_token import JoinToken
 
 
@@ -88,7 +88,7 @@ def join(
     echo(f"  quorate quorum set node_and_disk_majority --witness {record.address}:{record.peer_port}")
 
 
-def _enrol(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
+def _enrol(token: JoinToken, request: WitnessJoinRequest) -> WitnessJoinResponse:
     from quorate.client.joining import enroll_witness
 
     return enroll_witness(token, request)

@@ -173,13 +173,13 @@ def diff(session: Session, file: str) -> None:
 
 
 def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
-    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.problems import Refused, error, quote_name
 
     form, found = "OBJECT/NAME=FILE", dict[str, dict[str, tuple[str, ...]]]()
     for place, file in parse_pairs("--secret-file", given, form).items():
         holder, _, name = place.rpartition("/")
         if not holder or not name:
-            raise Refused([error("pair_form", option="--secret-file", given=quoted(f"{place}={file}"), form=form)])
+            raise Refused([error("pair_form", option="--secret-file", given=quote_name(f"{place}={file}"), form=form)])
         found.setdefault(holder, {})[name] = tuple(read_secret("--secret-file", file))
     return found
 

@@ -8,7 +8,7 @@ import click
 
 from quorate.cli.session import Session, change_command, print_problem, read_command, reject_empty
 from quorate.cli.terminal import echo, print_page
-from quorate.model.text.formatting import pluralize, readable, seconds
+from quorate.model.text.formatting import format_duration_ms, humanize_identifier, pluralize
 
 if TYPE_CHECKING:
     from quorate.model.history.changes import PastChangeView
@@ -134,10 +134,10 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
     Example:
       quorate history diff 1700 1742 --object web
     """
-    from quorate.model.history.changes import Difference
+    from quorate.model.history.changes import ConfigurationDiff
 
     query = {"since": since, "until": until, "object": about}
-    found = session.fetch(Difference, "history", "diff", query=query)
+    found = session.fetch(ConfigurationDiff, "history", "diff", query=query)
     if session.as_json:
         return session.print_json(found)
     from quorate.model.problems import warning
@@ -183,7 +183,14 @@ def _moved_groups(found: PastChangeView) -> Section:
 
     more = (f"and {pluralize(found.more_moved_groups, 'more group')}",) if found.more_moved_groups else ()
     rows = tuple(
-        (one.group, one.former, one.owner, readable(one.outcome), seconds(one.duration_ms), one.why or "-")
+        (
+            one.group,
+            one.previous_owner,
+            one.owner,
+            humanize_identifier(one.outcome),
+            format_duration_ms(one.duration_ms),
+            one.why or "-",
+        )
         for one in found.moved_groups
     )
     return Section("Moved groups", sentences=more, table=Table(("group", "from", "to", "outcome", "took", "why"), rows))

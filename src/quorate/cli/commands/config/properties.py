@@ -9,8 +9,8 @@ import click
 
 from quorate.cli.property_values import parse_properties
 from quorate.cli.session import Session, change_command, ignore_agent_option, read_command
-from quorate.model.common_properties import CLASSES, find_common
-from quorate.model.resources.properties import with_unit
+from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
+from quorate.model.resources.properties import format_property_value
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.text.amounts import format_amount
 from quorate.output.page import Page, Section, Table
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 @click.command()
-@click.argument("kind", required=False, type=click.Choice(CLASSES), metavar="[CLASS]")
+@click.argument("kind", required=False, type=click.Choice(PROPERTY_SCHEMAS), metavar="[CLASS]")
 @click.argument("name", default="", metavar="[NAME]")
 @click.option("--wsfc", is_flag=True, help="Show plain numbers, and the names of Windows Server Failover Clustering.")
 @read_command
@@ -88,12 +88,14 @@ def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) ->
 def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[str, PropertyValue]:
     from quorate.cli.resource_settings import property_lookup_for_resource
 
-    settable = CLASSES[kind].settable if kind in CLASSES else ()
-    private = kind == "resource" and any(find_common(settable, word.partition("=")[0]) is None for word in given)
+    settable = PROPERTY_SCHEMAS[kind].settable if kind in PROPERTY_SCHEMAS else ()
+    private = kind == "resource" and any(
+        find_common_property(settable, word.partition("=")[0]) is None for word in given
+    )
     of_type = property_lookup_for_resource(session, name) if private else lambda _: None
 
     def find(wanted: str) -> PropertyDefinition | None:
-        return find_common(settable, wanted) or of_type(wanted)
+        return find_common_property(settable, wanted) or of_type(wanted)
 
     return parse_properties("PROPERTY=VALUE", given, find)
 
@@ -114,7 +116,7 @@ def properties_page(found: PropertyList, *, wsfc: bool) -> Page:
 def _table(one: ObjectProperties) -> Table:
     rows = []
     for entry in one.properties:
-        definition = find_common(CLASSES[one.kind].settable, entry.name)
+        definition = find_common_property(PROPERTY_SCHEMAS[one.kind].settable, entry.name)
         text = partial(_text, definition)
         allowed = [*entry.choices, *(word for _, word in (definition.named_numbers if definition else ()))]
         low, high = entry.minimum, entry.maximum
@@ -128,7 +130,7 @@ def _table(one: ObjectProperties) -> Table:
 
 
 def _text(definition: PropertyDefinition | None, value: PropertyValue) -> str:
-    return value_text(with_unit(definition, value) if definition is not None else value)
+    return value_text(format_property_value(definition, value) if definition is not None else value)
 
 
 def _wsfc_table(one: ObjectProperties) -> Table:

@@ -42,12 +42,12 @@ def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> No
 
     body = AdoptionRequest(node=node, folder=folder.rstrip("/"))
     preview = session.change("POST", "groups", group, "adopt", body=body, preview=True)
-    question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=body.folder)
+    question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", directory=body.folder)
     found = run_job(session, node, question).found
     if session.preview:
         session.finish(preview, "data adopted")
     if not yes and found is not None:
-        confirm_adoption(group, node, found.folder)
+        confirm_adoption(group, node, found.directory)
     session.wait_s = session.timeout_s
     session.finish(
         session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=ADOPTION_PENDING_MESSAGE

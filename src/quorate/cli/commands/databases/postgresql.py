@@ -20,7 +20,7 @@ from quorate.cli.session import (
 from quorate.cli.terminal import echo, print_page
 
 if TYPE_CHECKING:
-    from quorate.model.resources.database_jobs import DatabaseJob, RestoreTarget
+    from quorate.model.resources.database_jobs import DatabaseJobStatus, RestoreTarget
 
 
 @click.group()
@@ -139,13 +139,13 @@ def _parse_time(text: str) -> float:
     return time_s
 
 
-def _print_recovery_target(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> None:
+def _print_recovery_target(target: RestoreTarget, plan: DatabaseJobStatus, archived_s: float) -> None:
     """`archived_s` is 0 unless the primary has just archived all commits."""
     if target.name:
         echo(f"The restore ends at the restore point {target.name}.")
     elif target.time_s:
         echo(f"The restore ends at {_time_text(target.time_s)}.")
-    elif plan.is_former_database:
+    elif plan.is_previous_database:
         echo(f"The restore ends with the archive of the former database, of PostgreSQL {plan.backups[0].version}.")
     elif archived_s and target.is_newest:
         echo(f"The restore has all commits up to {_time_text(archived_s)}. Later ones can be missing.")
@@ -233,7 +233,7 @@ def restore(
     )
     from quorate.model.base import replace
     from quorate.model.problems import warning
-    from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
+    from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 
     if time_s:
         refuse_options("with --to-time", "name")
@@ -245,7 +245,7 @@ def restore(
         group=group, id=secrets.token_hex(4), action="plan", target=target, will_adopt=not folder_only
     )
     archived = (
-        DatabaseJob()
+        DatabaseJobStatus()
         if session.preview
         else archive_commits(session, group, is_needed=target.is_newest and not folder_only)
     )
@@ -271,13 +271,13 @@ def restore(
         echo(f"{node} would restore backup {job.backups[0].name} and its archive into a new directory.")
         return None if folder_only else echo(f"Group {group} would then stop, and start on {node} with these data.")
     if not session.as_json:
-        echo(f"{node} has restored backup {found.backup} and its archive into {found.folder}")
+        echo(f"{node} has restored backup {found.backup} and its archive into {found.directory}")
         for words, commit_s in (("last commit", found.last_commit_s), ("first dropped commit", found.next_commit_s)):
             if commit_s:
                 echo(f"The {words} is from {_time_text(commit_s)}.")
     if folder_only or not yes:
-        echo(f"To use these data later, run: {adoption_commands(group, node, found.folder)}", err=True)
+        echo(f"To use these data later, run: {adoption_commands(group, node, found.directory)}", err=True)
     if not folder_only:
         if not yes:
-            confirm_adoption(group, node, found.folder)
-        restart_with_restored_data(session, group, node, found.folder)
+            confirm_adoption(group, node, found.directory)
+        restart_with_restored_data(session, group, node, found.directory)

@@ -39,7 +39,7 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
       quorate events
       quorate events --follow
     """
-    from quorate.model.base import with_all_fields
+    from quorate.model.base import to_builtins_with_defaults
     from quorate.output.views import event_lines
 
     if after:
@@ -54,7 +54,7 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
     day = ""
     for event in session.cluster.watch(after=after, idle_s=None if follow else IDLE_TIMEOUT_S, reconnects=follow):
         if session.as_json:
-            echo_json(with_all_fields(event))
+            echo_json(to_builtins_with_defaults(event))
         else:
             if not follow and event.at[:10] not in {day, ""}:
                 echo(day := event.at[:10])

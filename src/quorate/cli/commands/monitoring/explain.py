@@ -28,7 +28,7 @@ def explain(session: Session, kind: str | None, name: str | None) -> None:
       quorate explain node node1
     """
     from quorate.model.base import Value, replace
-    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.problems import Refused, error, quote_name
     from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
     views: dict[str, type[Value]] = {
@@ -50,5 +50,5 @@ def explain(session: Session, kind: str | None, name: str | None) -> None:
             if refused.problems[0].code != "name_unknown":
                 raise
             remedies.append(refused.problems[0].remedy)
-    unknown = error("name_unknown", kind="group, node or resource", name=quoted(name), known="")
+    unknown = error("name_unknown", kind="group, node or resource", name=quote_name(name), known="")
     raise Refused([replace(unknown, remedy=remedies[0])])

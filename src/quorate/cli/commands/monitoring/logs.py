@@ -45,7 +45,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
       quorate logs web/server --follow
       quorate logs --runs nightly-backup
     """
-    from quorate.model.base import with_all_fields
+    from quorate.model.base import to_builtins_with_defaults
     from quorate.model.problems import Refused, warning
     from quorate.schema.objects import GroupView
     from quorate.schema.resources import JobRunList
@@ -71,7 +71,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     while True:
         for line in found.lines:
             if session.as_json:
-                echo_json(with_all_fields(line))
+                echo_json(to_builtins_with_defaults(line))
             else:
                 at = datetime.fromtimestamp(line.at_us / 1_000_000, UTC)
                 level = "" if line.level == "info" else f"{line.level}: "

@@ -7,7 +7,7 @@ import click
 from quorate.cli.noun import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import Session, change_command, chosen_flag, read_command, refuse_options
-from quorate.model.cluster.topology import ROLES
+from quorate.model.cluster.topology import NETWORK_ROLES
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -52,9 +52,9 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
 @click.argument("name", metavar="NETWORK")
 @click.option(
     "--role",
-    type=click.Choice((*ROLES, *map(str, range(len(ROLES))))),
+    type=click.Choice((*NETWORK_ROLES, *map(str, range(len(NETWORK_ROLES))))),
     default=None,
-    metavar=f"[{'|'.join(ROLES)}]",
+    metavar=f"[{'|'.join(NETWORK_ROLES)}]",
     help="Use the network for traffic between nodes (cluster), for clients (client), for both (both), or not at all "
     "(none).",
 )

@@ -18,7 +18,7 @@ from quorate.cli.session import (
     reject_empty,
 )
 from quorate.cli.stop_result import has_node_restarted, has_node_stopped, wait_and_finish
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 
 
 @click.group(cls=PropertyCommandGroup, places={"check": "nodes.check:check"})
@@ -281,15 +281,18 @@ def fence(session: Session, name: str, yes: bool) -> None:
       quorate node fence node2
     """
     from quorate.cli.commands.failover_tests.what_if import show_failure_preview
-    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.problems import Refused, error, quote_name
 
     found = session.change("POST", "nodes", name, "fence", preview=True)
     if session.preview or not (yes or session.as_json):
         show_failure_preview(session, "node-loss", found.name)
     if session.preview:
         return
-    if not yes and (typed := prompt(f"To switch {with_kind(found.name)} off, type its name", "--yes")) != found.name:
-        raise Refused([error("fence_not_confirmed", given=quoted(typed), node=found.name)])
+    if (
+        not yes
+        and (typed := prompt(f"To switch {with_node_prefix(found.name)} off, type its name", "--yes")) != found.name
+    ):
+        raise Refused([error("fence_not_confirmed", given=quote_name(typed), node=found.name)])
     session.wait_s = session.timeout_s
     session.finish(session.change("POST", "nodes", name, "fence"), "fenced", failed="not fenced")
 
@@ -316,7 +319,9 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 
     found = session.fetch(NodeView, "nodes", name)
     known = yes or session.preview
-    again = found.name if known else prompt(f"If {with_kind(found.name)} is certainly off, type its name", "--yes")
+    again = (
+        found.name if known else prompt(f"If {with_node_prefix(found.name)} is certainly off, type its name", "--yes")
+    )
     changed = session.change("POST", "nodes", name, "confirm-off", body=ConfirmOffRequest(name=again))
     session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
 

@@ -19,7 +19,7 @@ from quorate.cli.commands.cluster.create_cluster import (
 from quorate.cli.secret_files import read_join_token, token_options
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, reject_empty
 from quorate.cli.terminal import echo
-from quorate.model.messages.message import with_kind
+from quorate.model.messages.message import with_node_prefix
 from quorate.runtime.own_programs import python_module, start_command
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ def join(
     answer = join_cluster(FilePaths.from_environment(), parameters, enrol)
     if session.as_json:
         return session.print_json({"node": answer.node, "cluster": answer.cluster, "nodes": answer.nodes})
-    echo(f"this machine is now {with_kind(node_name)} (number {answer.node}) of cluster {answer.cluster.name}")
+    echo(f"this machine is now {with_node_prefix(node_name)} (number {answer.node}) of cluster {answer.cluster.name}")
     echo(f"next: start this node: {start_command()}")
 
 

@@ -68,7 +68,7 @@ def create(
       quorate group create web --preferred node1,node2 --failback immediate
       quorate group create proxy --instances all
     """
-    from quorate.model.common_properties import GROUP, find_common
+    from quorate.model.common_properties import GROUP_SCHEMA, find_common_property
     from quorate.schema.groups import NewGroup
 
     properties += (f"copies={copies}",) if copies is not None else ()
@@ -76,7 +76,9 @@ def create(
         name=name,
         preferred_owners=split_names(preferred),
         failback=failback or "",
-        properties=parse_properties("--set", properties, lambda given: find_common(GROUP.settable, given)),
+        properties=parse_properties(
+            "--set", properties, lambda given: find_common_property(GROUP_SCHEMA.settable, given)
+        ),
     )
     session.finish(session.change("POST", "groups", body=request), "created")
 

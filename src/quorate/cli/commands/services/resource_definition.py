@@ -29,7 +29,7 @@ from quorate.cli.session import (
     reject_empty,
     split_names,
 )
-from quorate.model.resources.replicated_disks import REPLICATED_DISK
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
@@ -184,7 +184,7 @@ def set_properties(
     Example:
       quorate resource set site --restart-threshold 5 --possible-owner node1,node2
     """
-    from quorate.model.resources.node_values import property_of
+    from quorate.model.resources.node_values import override_property_name
     from quorate.schema.can_run import CanRunRequest
     from quorate.schema.objects import ResourceView
     from quorate.schema.resources import ResourceChange
@@ -204,8 +204,8 @@ def set_properties(
     )
     given = {known.name if (known := find(key)) else key: value for key, value in private.items()}
     found: tuple[Problem, ...] = ()
-    places = {f"properties.{property_of(key)}" for key in given if given[key] != current.properties.get(key)}
-    if places and current.type != REPLICATED_DISK:  # the preflight check would report its own disks as in use
+    places = {f"properties.{override_property_name(key)}" for key in given if given[key] != current.properties.get(key)}
+    if places and current.type != REPLICATED_DISK_TYPE:  # the preflight check would report its own disks as in use
         asked = current.possible_owners if request.possible_owners is None else request.possible_owners
         question = CanRunRequest(
             type=current.type, name=current.name, properties=current.properties | given, possible_owners=asked

@@ -69,22 +69,22 @@ def register_type(session: Session, file: str) -> None:
     """
     from pathlib import Path
 
-    from quorate.model.problems import Refused, error, quoted
-    from quorate.model.resources.registered_type import MAX_CODE_BYTES
+    from quorate.model.problems import Refused, error, quote_name
+    from quorate.model.resources.registered_type import MAX_TYPE_CODE_BYTES
     from quorate.schema.resource_types import TypeCode
 
     path = Path(file)
     if path.suffix != ".py":
-        raise Refused([error("type_file_name", file=quoted(file))])
+        raise Refused([error("type_file_name", file=quote_name(file))])
     try:
         with path.open("rb") as opened:
-            content = opened.read(MAX_CODE_BYTES + 1)
-        if len(content) > MAX_CODE_BYTES:
-            raise Refused([error("type_code_too_large", most=MAX_CODE_BYTES >> 10)])
+            content = opened.read(MAX_TYPE_CODE_BYTES + 1)
+        if len(content) > MAX_TYPE_CODE_BYTES:
+            raise Refused([error("type_code_too_large", most=MAX_TYPE_CODE_BYTES >> 10)])
         request = TypeCode(code=content.decode())
     except (OSError, UnicodeDecodeError) as problem:
         why = problem.strerror if isinstance(problem, OSError) else "it is not a text in UTF-8"
-        raise Refused([error("file_not_readable", source=f"file {quoted(file)}", problem=why)]) from problem
+        raise Refused([error("file_not_readable", source=f"file {quote_name(file)}", problem=why)]) from problem
     if not session.preview:
         session.wait_s = session.timeout_s  # the next command usually needs the type
     session.finish(session.change("PUT", "resource-types", path.stem, body=request), "registered")
@@ -172,8 +172,8 @@ def check_type(
     from pathlib import Path
 
     from quorate.cli.terminal import echo
-    from quorate.model.problems import Refused, error, quoted
-    from quorate.model.resources.resource_type import complete_properties
+    from quorate.model.problems import Refused, error, quote_name
+    from quorate.model.resources.resource_type import resolve_properties
     from quorate.resources import UnknownType, built_in_name, find_type
     from quorate.resources.loading.custom_types import TypeUnusable, load_from, type_file
     from quorate.schema.resource_types import TypeCheck, TypeCheckResult
@@ -186,11 +186,11 @@ def check_type(
             kind = load_from(file) if is_file and file else find_type(name)
     except Blocked:
         reason = f"its code does not end within {BLOCK_LIMIT_S:g} s when it is loaded"
-        raise Refused([error("type_file_unusable", file=quoted(name), reason=reason)]) from None
+        raise Refused([error("type_file_unusable", file=quote_name(name), reason=reason)]) from None
     except (TypeUnusable, UnknownType) as problem:
         if is_file:
-            raise Refused([error("type_file_unusable", file=quoted(name), reason=str(problem))]) from problem
-        raise Refused([error("type_unusable", type=quoted(name), reason=str(problem))]) from problem
+            raise Refused([error("type_file_unusable", file=quote_name(name), reason=str(problem))]) from problem
+        raise Refused([error("type_unusable", type=quote_name(name), reason=str(problem))]) from problem
     find, manifest = kind.manifest.find, kind.manifest
     given = parse_properties("--set", properties, find) | read_secret_properties(secrets, find)
     if manifest.is_replicated and not (in_lab and write and read):
@@ -207,7 +207,7 @@ def check_type(
             echo(f"{text} ...", err=True)
 
         if manifest.is_replicated:
-            complete_properties(manifest, given)  # reject invalid properties before the machines start
+            resolve_properties(manifest, given)  # reject invalid properties before the machines start
             options = [word for one in properties for word in ("--set", one)]
             options += [word for one in secrets for word in ("--secret-file", one)]
             commands = ClientCommands(write=write, read=read)

@@ -248,7 +248,7 @@ def _with_resource_location(problem: Problem, resources: tuple[NewResource, ...]
 
 
 def _print_next_steps(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
-    from quorate.model.resources.replicated_disks import REPLICATED_DISK
+    from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
     from quorate.output.instances import location_text
     from quorate.schema.objects import ClusterStatus, GroupView
 
@@ -260,7 +260,7 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
     for database in (one for one in group.resources if one.type == "postgresql"):
         echo(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
         echo(f"  {_psql_login_command(database)}")
-    if is_started and any(one.type == REPLICATED_DISK for one in group.resources):
+    if is_started and any(one.type == REPLICATED_DISK_TYPE for one in group.resources):
         echo(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
     for problem in session.fetch(ClusterStatus, "cluster").problems:
         if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
@@ -273,10 +273,10 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
 
 
 def _psql_login_command(database: ResourceView) -> str:
-    from quorate.model.resources.resource_type import complete_properties
+    from quorate.model.resources.resource_type import resolve_properties
     from quorate.resources.postgresql.config.manifest import MANIFEST
 
-    values = complete_properties(MANIFEST, database.properties)
+    values = resolve_properties(MANIFEST, database.properties)
     return f"sudo -u {values['user']} psql -p {values['port']} postgres"
 
 

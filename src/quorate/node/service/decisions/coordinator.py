@@ -22,9 +22,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
-from quorate.model.resources.clones import stored_id
-from quorate.model.resources.workload import Assignment, wants_online
+from quorate.model.records import Delete, Guard, KeyUnchanged, Put, Write, unchanged_guard
+from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.workload import Assignment, is_desired_online
 from quorate.node.service.decisions.outputs import AssignmentDecided
 
 ASSIGNMENTS_PER_COMMIT = 1_000
@@ -83,13 +83,13 @@ class Coordinator:
             touched = touched | view.groups.keys()
         if not touched or coordinator is None or view.position.revision < self._min_revision:
             return None, [], touched
-        leads = Unchanged(keys.COORDINATOR, coordinator.revision)
+        leads = KeyUnchanged(keys.COORDINATOR, coordinator.revision)
         formed = build_formation_record(view, self._node, wall_s)
         if formed is not None:
             known = view.formed
-            before = guard(keys.FORMED, known)
+            before = unchanged_guard(keys.CLUSTER_FORMATION, known)
             return (
-                CommitRequest(purposes.AssignGroups(), (leads, before), (Put(keys.FORMED, encode(formed)),)),
+                CommitRequest(purposes.AssignGroups(), (leads, before), (Put(keys.CLUSTER_FORMATION, encode(formed)),)),
                 [],
                 touched,
             )
@@ -107,8 +107,8 @@ class Coordinator:
         self.next_check_s = min((at_s for at_s in check_times_s if at_s is not None), default=None)
         if not batch.writes:
             return None, [], again
-        guards = (leads, guard(keys.LAST_ASSIGNED, view.last_assigned), *batch.guards.values())
-        writes = (*batch.writes.values(), Put(keys.LAST_ASSIGNED, b"{}"))
+        guards = (leads, unchanged_guard(keys.ASSIGNMENT_WRITE_GUARD, view.last_assigned), *batch.guards.values())
+        writes = (*batch.writes.values(), Put(keys.ASSIGNMENT_WRITE_GUARD, b"{}"))
         return CommitRequest(purposes.AssignGroups(), guards, writes), decided, again
 
     def _update_waiting(self, group: str, group_result: DecisionResult) -> None:
@@ -134,25 +134,25 @@ class _Transaction:
         made, view = decision.assignment, self._view
         key = keys.ASSIGNMENT + made.group
         known = view.assignments.get(made.group)
-        self.guards[key] = guard(key, known)
+        self.guards[key] = unchanged_guard(key, known)
         for node in decision.guarded_nodes:
             member = view.authority.members.get(node)
             if member is not None:
-                self.guards[keys.member(node)] = Unchanged(keys.member(node), member.revision)
+                self.guards[keys.member_key(node)] = KeyUnchanged(keys.member_key(node), member.revision)
         value = encode(made)
         self.writes[key] = Delete(key) if decision.removes else Put(key, value)
         if known is None:  # otherwise an assignment could outlive its deleted group
-            stored = stored_id(made.group)
-            self.guards[keys.SPEC_GROUP + stored] = guard(keys.SPEC_GROUP + stored, view.groups[stored])
+            stored = strip_instance_suffix(made.group)
+            self.guards[keys.SPEC_GROUP + stored] = unchanged_guard(keys.SPEC_GROUP + stored, view.groups[stored])
         self._size_bytes += len(key) + len(value)
         wanted, intent = intent_after_decision(view, decision), view.intents.get(made.group)
         if wanted is not None and intent is not None:
             record_key = keys.INTENT_GROUP + made.group
-            self.guards[record_key] = Unchanged(record_key, intent.revision)
+            self.guards[record_key] = KeyUnchanged(record_key, intent.revision)
             self.writes[record_key] = Put(record_key, encode(wanted))
         if decision.new_primary is not None:
             record_key, record = keys.REPLICATION + decision.new_primary.resource, encode(decision.new_primary.record)
-            self.guards[record_key] = guard(record_key, view.replication.get(decision.new_primary.resource))
+            self.guards[record_key] = unchanged_guard(record_key, view.replication.get(decision.new_primary.resource))
             self.writes[record_key] = Put(record_key, record)
         self._guard_incompatible(placement_state, made)
         has_room = len(self.writes) < ASSIGNMENTS_PER_COMMIT and len(self.guards) < GUARDS_PER_COMMIT
@@ -161,19 +161,19 @@ class _Transaction:
     def _guard_incompatible(self, placement_state: PlacementState, made: Assignment) -> None:
         """Make the transaction fail if this group, or one that must not share its node, was started meanwhile.
 
-        Other groups' assignments need no compare, because `keys.LAST_ASSIGNED` changes with every one of them.
+        Other groups' assignments need no compare, because `keys.ASSIGNMENT_WRITE_GUARD` changes with every one of them.
         """
         view = self._view
         if made.phase != "run":
             return
-        group = view.groups[stored_id(made.group)].record
-        if wants_online(view.intent(group.id)):
+        group = view.groups[strip_instance_suffix(made.group)].record
+        if is_desired_online(view.intent(group.id)):
             others = incompatible_groups(placement_state, group)
         else:  # an offline group is placed without regard to its rivals and its demand
             others = [group.id] if group.anti_affinity_class_names or group.demand else []
-        for other in map(stored_id, others):
+        for other in map(strip_instance_suffix, others):
             record_key, intent = keys.INTENT_GROUP + other, view.intents.get(other)
-            self.guards.setdefault(record_key, guard(record_key, intent))
+            self.guards.setdefault(record_key, unchanged_guard(record_key, intent))
 
 
 class NodeUptimes:

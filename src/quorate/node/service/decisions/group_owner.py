@@ -26,18 +26,18 @@ from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import Guard, Put, Unchanged, guard
+from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.model.resources.workload import (
-    CORE_GROUP,
-    NO_FLAGS,
+    CORE_GROUP_ID,
+    EMPTY_RESOURCE_FLAGS,
     STOPPED_STATES,
     Assignment,
     GroupStatus,
     ResourceFlags,
     ResourceSpec,
     ResourceState,
+    is_desired_online,
     should_be_online,
-    wants_online,
 )
 from quorate.node.service.decisions.outputs import (
     SHARED_HOST,
@@ -97,7 +97,7 @@ class GroupOwner:
         self._prepared: dict[str, tuple[int, int]] = {}
 
     def on_resource_state(
-        self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
+        self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS
     ) -> None:
         """Record the state of a resource, as its resource host process reported it."""
         self._run_of(group).record_state(resource, state, detail, flags)
@@ -227,7 +227,7 @@ class GroupOwner:
         """
         group, spec = run.group, self._view.groups.get(run.group)
         self.delayed_groups.discard(group)
-        wanted = assignment.phase == "run" and wants_online(self._view.intent(group))
+        wanted = assignment.phase == "run" and is_desired_online(self._view.intent(group))
         if spec is None or not wanted:
             self._begun.pop(group, None)
             return True
@@ -251,7 +251,7 @@ class GroupOwner:
         """Return how many groups are starting on this node. Without `start_limit`, skip counting and return 0."""
         if not self._view.cluster_spec.start_limit:
             return 0
-        begun = (self.runs[other] for other in self._begun if other in self.runs and other != CORE_GROUP)
+        begun = (self.runs[other] for other in self._begun if other in self.runs and other != CORE_GROUP_ID)
         return sum(1 for other in begun if other.has_pending_changes())
 
     def _resume(self, run: GroupController, assignment: Assignment, now: float) -> None:
@@ -368,13 +368,15 @@ class GroupOwner:
         self._status_pause_until = now + STATUS_INTERVAL_S
         batch = dict(list(self._pending_status.items())[:STATUSES_PER_COMMIT])
         self._status_sent = frozenset(batch)
-        guards: list[Guard] = [Unchanged(keys.member(self.node), me.revision)]
+        guards: list[Guard] = [KeyUnchanged(keys.member_key(self.node), me.revision)]
         for group in batch:
             del self._pending_status[group]
-            key = keys.status_group(self.node, group)
+            key = keys.group_status_key(self.node, group)
             written = view.facts.get((self.node, group))
-            guards.append(guard(key, written))
-        writes = tuple(Put(keys.status_group(self.node, group), encode(reported)) for group, reported in batch.items())
+            guards.append(unchanged_guard(key, written))
+        writes = tuple(
+            Put(keys.group_status_key(self.node, group), encode(reported)) for group, reported in batch.items()
+        )
         return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
 
     def on_status_outcome(self, outcome: Outcome) -> None:

@@ -39,8 +39,14 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import FutureTimestampTracker
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import KeyValue, Position, Put, StoreSnapshot, Unchanged, WatchEvent
-from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
+from quorate.model.records import KeyUnchanged, KeyValue, Put, StorePosition, StoreSnapshot, WatchEvent
+from quorate.model.resources.workload import (
+    EMPTY_RESOURCE_FLAGS,
+    STOPPED_STATES,
+    ResourceFlags,
+    ResourceSpec,
+    ResourceState,
+)
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.node_status import report_lapses, report_paths, report_software, report_watchdog
@@ -133,7 +139,7 @@ class DaemonDecisions:
         """Record the state of the network paths to peers, and the node IDs that two machines are using."""
         self.paths, self._claimed_twice, self._paths_reported = paths, duplicate_nodes, False
 
-    def on_full_read(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
+    def on_full_read(self, position: StorePosition, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
         """Load a full read of etcd into the cache. If its send time is given, the read also renews the lease.
 
         In a single-node cluster, a restarted daemon has no time for a second read before the lease expires (rule 3).
@@ -143,7 +149,7 @@ class DaemonDecisions:
         if sent_at is not None:
             self._full_read = ResponseOutcome(sent_at, StoreSnapshot(position, items))
 
-    def on_watch(self, position: Position, changes: Iterable[WatchEvent]) -> None:
+    def on_watch(self, position: StorePosition, changes: Iterable[WatchEvent]) -> None:
         """Apply changes from the store's watch to the cache."""
         self.view.apply(position, changes)
 
@@ -180,7 +186,7 @@ class DaemonDecisions:
                 pass  # the store's watch shows the result
 
     def on_resource_state(
-        self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
+        self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS
     ) -> None:
         """Record the state and flags of a resource, as its resource host process reported them."""
         self._group_owner.on_resource_state(group, resource, state, detail, flags)
@@ -309,7 +315,7 @@ class DaemonDecisions:
         step = self.membership.step(now, self.view.authority, report, busy)
         if self._full_read is not None:
             answered, self._full_read = self._full_read, None
-            read = ReadRequest(purposes.RenewLease(), (keys.member(self.node), keys.COORDINATOR))
+            read = ReadRequest(purposes.RenewLease(), (keys.member_key(self.node), keys.COORDINATOR))
             renewal = self.membership.handle_outcome(read, answered, now, self.view.authority)
             self._outputs += [renewal] if renewal is not None else []
         self._outputs += step.notes
@@ -522,6 +528,6 @@ class DaemonDecisions:
             key = f"{keys.INTENT_NODE}{self.node}"
             self._send(
                 CommitRequest(
-                    purposes.ClearStoppingFlag(), (Unchanged(key, known.revision),), (Put(key, encode(renewed)),)
+                    purposes.ClearStoppingFlag(), (KeyUnchanged(key, known.revision),), (Put(key, encode(renewed)),)
                 )
             )

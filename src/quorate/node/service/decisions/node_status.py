@@ -15,14 +15,14 @@ from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.cluster.lapses import LapsesStatus
+from quorate.model.cluster.lapses import LeaseExpiryStatus
 from quorate.model.cluster.membership import WatchdogStatus
-from quorate.model.cluster.topology import PathsStatus
-from quorate.model.cluster.versions import Software
-from quorate.model.records import Guard, Put, Unchanged, guard
+from quorate.model.cluster.topology import HeartbeatPathsStatus
+from quorate.model.cluster.versions import SoftwareInfo
+from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 
-def report_software(view: ClusterView, node: int, ours: Software) -> CommitRequest | None:
+def report_software(view: ClusterView, node: int, ours: SoftwareInfo) -> CommitRequest | None:
     """Build the transaction that publishes this node's software versions, or None if none is needed."""
     return _status_request(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
 
@@ -33,7 +33,7 @@ def report_watchdog(view: ClusterView, node: int, incarnation: str, armed_s: flo
     return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
 
-def report_lapses(view: ClusterView, node: int, ours: LapsesStatus | None) -> CommitRequest | None:
+def report_lapses(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:
     """Build the transaction that publishes this node's lease expiries and stalls, or None if unchanged."""
     return _status_request(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
@@ -64,7 +64,7 @@ def report_paths(
 
     heard = dict.fromkeys(sorted({networks[path.network] for path in here}), ()) | rows(lambda path: path.heard)
     others = (known.record for other, known in sorted(view.authority.members.items()) if other != node)
-    ours = PathsStatus(
+    ours = HeartbeatPathsStatus(
         node=node,
         incarnation=member.record.incarnation,
         heard=heard,
@@ -80,13 +80,19 @@ def _status_request(
     view: ClusterView,
     node: int,
     kind: keys.StatusKind,
-    known: Versioned[Software] | Versioned[WatchdogStatus] | Versioned[PathsStatus] | Versioned[LapsesStatus] | None,
+    known: Versioned[SoftwareInfo]
+    | Versioned[WatchdogStatus]
+    | Versioned[HeartbeatPathsStatus]
+    | Versioned[LeaseExpiryStatus]
+    | None,
     ours: Value,
 ) -> CommitRequest | None:
-    member, key = view.authority.members.get(node), keys.status(node, kind)
+    member, key = view.authority.members.get(node), keys.node_status_key(node, kind)
     if member is None or (known is not None and known.record == ours):
         return None
-    before: Guard = guard(key, known)
+    before: Guard = unchanged_guard(key, known)
     return CommitRequest(
-        purposes.ReportNode(kind), (Unchanged(keys.member(node), member.revision), before), (Put(key, encode(ours)),)
+        purposes.ReportNode(kind),
+        (KeyUnchanged(keys.member_key(node), member.revision), before),
+        (Put(key, encode(ours)),),
     )

@@ -39,12 +39,12 @@ from quorate.core.replication.replica import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.records import CommitResult, Put, Unchanged, guard
+from quorate.model.records import CommitResult, KeyUnchanged, Put, unchanged_guard
 from quorate.model.resources.replication import (
     CommitQuorum,
     DurabilityRecord,
-    Position,
     ReplicaStatus,
+    ReplicationPosition,
     ReplicationRecord,
 )
 from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
@@ -68,7 +68,7 @@ class ReplicaManager:
         self._orders: dict[str, tuple[int, CommitQuorum]] = {}
         """The number and the setting of the last order to each primary."""
         self._reported_at: dict[str, float] = {}
-        self._highest: dict[tuple[str, str], Position] = {}
+        self._highest: dict[tuple[str, str], ReplicationPosition] = {}
         """The highest position that a host has reported, by resource and data identity. Only some of these reports
         are written to the store."""
         self._given_up: set[str] = set()
@@ -296,7 +296,9 @@ class ReplicaManager:
         alone = (DurabilityRecord(primary=self._node),)
         return ReplicationRecord(data=state.data, durability=alone, generation=generation)
 
-    def _followers(self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState) -> Mapping[int, Position]:
+    def _followers(
+        self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState
+    ) -> Mapping[int, ReplicationPosition]:
         """Return the positions of the primary's in-sync standbys, by node.
 
         A standby that is being removed is included until all the others are in sync.
@@ -316,9 +318,9 @@ class ReplicaManager:
         """Build the transaction for a replication record. It fails if the assignment or membership has changed."""
         view, key, place = self._view, keys.REPLICATION + spec.id, keys.ASSIGNMENT + spec.group
         guards = (
-            Unchanged(keys.member(self._node), view.authority.members[self._node].revision),
-            guard(place, view.assignments.get(spec.group)),
-            guard(key, view.replication.get(spec.id)),
+            KeyUnchanged(keys.member_key(self._node), view.authority.members[self._node].revision),
+            unchanged_guard(place, view.assignments.get(spec.group)),
+            unchanged_guard(key, view.replication.get(spec.id)),
         )
         return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(record)),))
 
@@ -391,6 +393,6 @@ class ReplicaManager:
             if previous == status:
                 return None
         self._reported_at[spec.id] = now
-        key = keys.status_replica(self._node, spec.id)
-        guards = (Unchanged(keys.member(self._node), member.revision), guard(key, known))
+        key = keys.replica_status_key(self._node, spec.id)
+        guards = (KeyUnchanged(keys.member_key(self._node), member.revision), unchanged_guard(key, known))
         return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(status)),))

@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from quorate.files.mounts import mount_of
 from quorate.files.paths import fsync_directory, locate_file, read_head
 from quorate.model.base import CorruptData, Value, decode, encode, replace
-from quorate.model.resources.database_jobs import FoundData
+from quorate.model.resources.database_jobs import AdoptableData
 from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.server.directories import DISK_TIMEOUT_S, INCOMPLETE_SUFFIX, Directories, data_version
@@ -65,14 +65,14 @@ class DataAdopter:
 
         return await self.run_io(work)
 
-    async def inspect(self, settings: Settings, directory: str) -> FoundData:
+    async def inspect(self, settings: Settings, directory: str) -> AdoptableData:
         """Return the path and PostgreSQL version of the database in `directory` (default: the data directory).
 
         Raise ResourceFailed if it cannot be used as the resource's data.
         """
         data, named = Path(settings.data_folder), Path(directory or settings.data_folder)
 
-        def work() -> FoundData:
+        def work() -> AdoptableData:
             if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
                 raise ResourceFailed(f"{named} is not beside the data directory; give it a name such as {data}.new")
             there = replace(settings, data_folder=str(named))
@@ -93,7 +93,7 @@ class DataAdopter:
             if named != data:
                 require_renamable(named, data)
             find_bindir(there, version)
-            return FoundData(folder=str(named), version=version)
+            return AdoptableData(directory=str(named), version=version)
 
         return await self.run_io(work)
 

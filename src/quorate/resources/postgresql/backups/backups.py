@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
+from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
 from quorate.resources.job_schedule import last_time_s
 from quorate.resources.long_steps import wait_with_progress
@@ -299,51 +299,51 @@ class Backups:
     async def _read_record(self) -> BackupRecord:
         return (await self._record.read()).for_location(self._repository.location)
 
-    async def _list(self, _: DatabaseJobRequest) -> DatabaseJob:
-        return DatabaseJob(backups=tuple(one.info for one in (await self._repository.catalog()).backups))
+    async def _list(self, _: DatabaseJobRequest) -> DatabaseJobStatus:
+        return DatabaseJobStatus(backups=tuple(one.info for one in (await self._repository.catalog()).backups))
 
-    async def _inspect(self, request: DatabaseJobRequest) -> DatabaseJob:
-        return DatabaseJob(found=await self.other_data.inspect(self._settings(), request.folder))
+    async def _inspect(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
+        return DatabaseJobStatus(found=await self.other_data.inspect(self._settings(), request.directory))
 
-    async def _back_up(self, request: DatabaseJobRequest) -> DatabaseJob:
+    async def _back_up(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         catalog, self._failure = await self._primary().maintain("full" if request.is_full else "incr"), ""
-        return DatabaseJob(backups=tuple(one.info for one in catalog.backups))
+        return DatabaseJobStatus(backups=tuple(one.info for one in catalog.backups))
 
-    async def _take_repository(self, request: DatabaseJobRequest) -> DatabaseJob:
+    async def _take_repository(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         await self._primary().check(take_over=True)
         self._jobs.set_progress(request.id, "creating a backup")
         catalog, self._failure = await self._primary().maintain(), ""
-        return DatabaseJob(backups=tuple(one.info for one in catalog.backups))
+        return DatabaseJobStatus(backups=tuple(one.info for one in catalog.backups))
 
-    async def _archive(self, request: DatabaseJobRequest) -> DatabaseJob:
+    async def _archive(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         """Archive all committed WAL. Do nothing on a standby, or if this resource never wrote to the repository."""
         if not self._is_primary or self._trouble == NEEDS_RESTART:
-            return DatabaseJob()
+            return DatabaseJobStatus()
         self._jobs.set_progress(request.id, "archiving the newest commits")
         await (maintainer := self._primary()).check(find_gaps=True)
         if not maintainer.is_writer and not (await self._read_record()).timeline:
-            return DatabaseJob()
-        return DatabaseJob(archived_s=now_s(), reached=await maintainer.archive(f"quorate-{request.id}"))
+            return DatabaseJobStatus()
+        return DatabaseJobStatus(archived_s=now_s(), reached=await maintainer.archive(f"quorate-{request.id}"))
 
-    async def _plan(self, request: DatabaseJobRequest) -> DatabaseJob:
+    async def _plan(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         choice = await self._restores.plan(await self._read_record(), request)
         _, archived_s = await self._repository.newest_segment(choice.backup.database, choice.history)
-        return DatabaseJob(
+        return DatabaseJobStatus(
             backups=(choice.backup.info,),
             archived_s=archived_s,
-            is_former_database=choice.is_previous_database,
+            is_previous_database=choice.is_previous_database,
             warnings=(*choice.warnings, *["this time is in the future"] * (request.target.time_s > now_s())),
         )
 
-    async def _restore(self, request: DatabaseJobRequest) -> DatabaseJob:
+    async def _restore(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         if request.must_reach is None:
             with contextlib.nullcontext() if request.target.is_newest else contextlib.suppress(ResourceFailed):
                 request = replace(request, must_reach=(await self._archive(request)).reached * request.target.is_newest)
         report = partial(self._jobs.set_progress, request.id)
         choice, found = await self._restores.restore_alongside(await self._read_record(), request, report)
-        return DatabaseJob(found=found, warnings=choice.warnings)
+        return DatabaseJobStatus(found=found, warnings=choice.warnings)
 
-    async def _verify(self, request: DatabaseJobRequest) -> DatabaseJob:
+    async def _verify(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         """Verify the newest backup by restoring it up to a restore point that is created now.
 
         Replay stops there because later WAL could create a tablespace in a directory that the live database uses.
@@ -377,4 +377,4 @@ class Backups:
             raise
         self._context.log(f"backup {target.backup} is verified")
         await self._record.update(location, verified_s=began_s, verify_failed_s=0.0)
-        return DatabaseJob(backups=(choice.backup.info,), archived_s=began_s)
+        return DatabaseJobStatus(backups=(choice.backup.info,), archived_s=began_s)

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import DatabaseJob
+from quorate.model.resources.database_jobs import DatabaseJobStatus
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 
@@ -19,7 +19,7 @@ class Jobs:
     """Runs the backup and restore jobs of one PostgreSQL replica, and tracks their state by job id."""
 
     def __init__(self) -> None:
-        self._states: dict[str, DatabaseJob] = {}
+        self._states: dict[str, DatabaseJobStatus] = {}
         self._failures: dict[str, str] = {}
         self._tasks: dict[asyncio.Task[None], str] = {}
 
@@ -31,10 +31,10 @@ class Jobs:
         """Return the tasks of the jobs with these actions, or of all jobs."""
         return [task for task, action in self._tasks.items() if action in actions or not actions]
 
-    async def start(self, name: str, action: str, work: Callable[[], Awaitable[DatabaseJob]]) -> None:
+    async def start(self, name: str, action: str, work: Callable[[], Awaitable[DatabaseJobStatus]]) -> None:
         """Start a job in a background task."""
         task = start_task(self._finish(name, work), action)
-        self._tasks[task], self._states[name] = action, DatabaseJob()
+        self._tasks[task], self._states[name] = action, DatabaseJobStatus()
         task.add_done_callback(self._tasks.pop)
         for old in [name for name, job in self._states.items() if job.is_done][:-JOBS_KEPT]:
             del self._states[old]
@@ -43,9 +43,9 @@ class Jobs:
 
     def set_progress(self, name: str, progress: str) -> None:
         """Set the progress message of a job."""
-        self._states[name] = DatabaseJob(progress=progress)
+        self._states[name] = DatabaseJobStatus(progress=progress)
 
-    def state(self, name: str) -> DatabaseJob:
+    def state(self, name: str) -> DatabaseJobStatus:
         """Return a job's progress or result. Raise ResourceFailed if the job has failed.
 
         A failure is raised, not returned, because the resource host masks secrets only in exception messages.
@@ -54,8 +54,8 @@ class Jobs:
             raise ResourceFailed(self._failures[name])
         return self._states[name]
 
-    async def _finish(self, name: str, work: Callable[[], Awaitable[DatabaseJob]]) -> None:
-        result, failure = DatabaseJob(), "the job was interrupted"
+    async def _finish(self, name: str, work: Callable[[], Awaitable[DatabaseJobStatus]]) -> None:
+        result, failure = DatabaseJobStatus(), "the job was interrupted"
         try:
             result, failure = await work(), ""
         except ResourceProblem as problem:

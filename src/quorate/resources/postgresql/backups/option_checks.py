@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
+from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, NodeCheck
 from quorate.resources.job_schedule import schedule_problem
 from quorate.resources.postgresql.config.backup_properties import PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.config.manifest import Settings
@@ -17,7 +17,9 @@ CHECK_SCRIPT: Final = read_script(__file__, "try-options", PROGRAM_PATH=PROGRAM_
 
 
 def _failed(name: str, reason: str) -> NodeCheck:
-    return NodeCheck(code=VALUES_WORK, words=f"{name} can be used", passed=False, reason=reason, property=name)
+    return NodeCheck(
+        code=VALID_PROPERTIES_CHECK_CODE, words=f"{name} can be used", passed=False, reason=reason, property=name
+    )
 
 
 def check_schedules(settings: Settings) -> tuple[NodeCheck, ...]:

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Final, Literal
 
 from quorate.model.base import CorruptData, decode
-from quorate.model.resources.database_jobs import NO_BACKUPS
+from quorate.model.resources.database_jobs import NO_BACKUPS_MESSAGE
 from quorate.resources.postgresql.backups.catalog import (
     Catalog,
     Database,
@@ -122,7 +122,7 @@ class Repository:
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
         """Update pgBackRest's configuration files. `before_change` must cancel all work that uses the old ones."""
         if not settings.backup_options:
-            raise ResourceFailed(NO_BACKUPS)
+            raise ResourceFailed(NO_BACKUPS_MESSAGE)
         files = await self._files(settings)
         if files != self._written:
             await before_change()

@@ -13,7 +13,7 @@ from typing import Final, TypeVar
 
 from quorate.files.paths import locate_file
 from quorate.model.base import encode, replace
-from quorate.model.resources.database_jobs import DatabaseJobRequest, FoundData, RestoreTarget
+from quorate.model.resources.database_jobs import AdoptableData, DatabaseJobRequest, RestoreTarget
 from quorate.resources.postgresql.backups.adoption import (
     WRITE_ORIGIN,
     DataAdopter,
@@ -66,7 +66,7 @@ class Restores:
         )
         await self._other.run_io(lambda: _require_tablespaces(settings.data_folder, backup, own))
         for directory in (
-            request.other_folders if restore_plan.is_foreign else ()
+            request.other_directories if restore_plan.is_foreign else ()
         ):  # the original may have a replica on this node
             if await self._other.run_io(partial(read_system_id, directory)) == backup.database.system_id:
                 await self._other.run_io(partial(_require_tablespaces, directory, backup, other))
@@ -77,7 +77,7 @@ class Restores:
 
     async def restore_alongside(
         self, record: BackupRecord, request: DatabaseJobRequest, report: Callable[[str], None]
-    ) -> tuple[RestorePlan, FoundData]:
+    ) -> tuple[RestorePlan, AdoptableData]:
         """Restore a backup into new directories next to the live ones. For a verification, delete them afterwards."""
         async with self._lock:
             settings = self._repository.settings
@@ -116,7 +116,7 @@ class Restores:
 
     async def _fill(
         self, there: Settings, restore_plan: RestorePlan, request: DatabaseJobRequest, report: Callable[[str], None]
-    ) -> FoundData:
+    ) -> AdoptableData:
         backup = restore_plan.backup
         tablespaces = {
             number: f"{re.sub(f'/{RESTORE_SUFFIX}[^/]*$', '', directory)}/{RESTORE_SUFFIX}{request.id}"
@@ -136,8 +136,8 @@ class Restores:
             await recovery.verify()
         else:
             await self._write_origin(there.data_folder, restore_plan.history.timeline)
-        return FoundData(
-            folder=there.data_folder,
+        return AdoptableData(
+            directory=there.data_folder,
             version=backup.info.version,
             backup=backup.info.name,
             last_commit_s=done.last_commit_s,

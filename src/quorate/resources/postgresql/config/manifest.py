@@ -7,16 +7,16 @@ from typing import Final
 import msgspec
 
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import DATA_DIRECTORY
+from quorate.model.resources.database_jobs import POSTGRESQL_DATA_DIRECTORY
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
+from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
 from quorate.resources.postgresql.config.backup_properties import BACKUP_PROPERTIES
 from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
 from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
 
-_AT_ONCE: Final = TakesEffect.AT_ONCE
+_AT_ONCE: Final = ApplyTime.AT_ONCE
 """The type itself reloads such a property, or reports it as pending a restart of each replica."""
 
 MANIFEST: Final = Manifest(
@@ -35,7 +35,7 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.ROOT_OPENS,
-            default=DATA_DIRECTORY,
+            default=POSTGRESQL_DATA_DIRECTORY,
             words="directory with the data, on a disk of each node; existing data of PostgreSQL 15 to 18 are used; "
             "a change moves no data, so take the group offline and move them on every node",
         ),
