@@ -22,7 +22,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
-from quorate.node.sentinel.processes import STEADY_S
+from quorate.node.sentinel.processes import BACKOFF_RESET_AFTER_S
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 from server_start import server_start_ms
@@ -159,7 +159,7 @@ class Bench:
         for _ in range(min(self.runs, 5)):
             owner = self.scenario.owner().name
             found.append(self.probe(lambda o=owner: self.scenario.lab.kill(o, ["service"]), settle_s=2.5, online=False))  # type: ignore[misc]
-            time.sleep(STEADY_S)  # a service that is killed often is restarted later each time
+            time.sleep(BACKOFF_RESET_AFTER_S)  # a service that is killed often is restarted later each time
         return found
 
     def one_network(self) -> list[float]:

@@ -17,7 +17,7 @@ from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, 
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER, has_weak_isolation
 from quorate.lab.plan import MACHINE_ENV_VAR
-from quorate.node.config.paths import ROOT_VARIABLE
+from quorate.node.config.paths import ROOT_ENV_VAR
 
 DAEMON = "setsid --fork sh -c 'echo $$; exec sleep 100'"
 
@@ -26,7 +26,7 @@ DAEMON = "setsid --fork sh -c 'echo $$; exec sleep 100'"
 def node(tmp_path: Path) -> dict[str, str]:
     """The environment of a lab node with weak isolation."""
     (tmp_path / WEAK_ISOLATION_MARKER).touch()
-    return {MACHINE_ENV_VAR: str(tmp_path), ROOT_VARIABLE: str(tmp_path / "root")}
+    return {MACHINE_ENV_VAR: str(tmp_path), ROOT_ENV_VAR: str(tmp_path / "root")}
 
 
 @pytest.fixture
@@ -59,14 +59,14 @@ def test_weak_isolation_needs_a_lab_node_with_the_marker(node: dict[str, str], t
     for name, value in node.items():
         assert not has_weak_isolation({name: value})
     for root in ("/", "/tmp/..", "/srv/other"):
-        assert not has_weak_isolation(node | {ROOT_VARIABLE: root})
+        assert not has_weak_isolation(node | {ROOT_ENV_VAR: root})
     (tmp_path / WEAK_ISOLATION_MARKER).unlink()
     assert not has_weak_isolation(node)
 
 
 @pytest.mark.parametrize("linked", ["", "var", "var/lib/quorate"])
 def test_symlink_does_not_give_an_installed_node_weak_isolation(node: dict[str, str], linked: str) -> None:
-    link = Path(node[ROOT_VARIABLE], linked)
+    link = Path(node[ROOT_ENV_VAR], linked)
     link.parent.mkdir(parents=True, exist_ok=True)
     link.symlink_to(Path("/", linked))
     assert not has_weak_isolation(node)
@@ -84,7 +84,7 @@ asyncio.run(main())
 @pytest.mark.root
 def test_installed_node_in_a_container_refuses_to_start_programs(node: dict[str, str]) -> None:
     words = (str(Path(__file__).parents[2] / "scripts/restricted"), "container", sys.executable, "-c", INSTALLED_HOST)
-    environment = os.environ | node | {ROOT_VARIABLE: "/"}
+    environment = os.environ | node | {ROOT_ENV_VAR: "/"}
     done = subprocess.run(words, env=environment, capture_output=True, text=True, check=False, timeout=60)
     assert "LaunchFailed: [Errno 1] clone: Operation not permitted" in done.stderr
 

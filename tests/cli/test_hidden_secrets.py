@@ -12,7 +12,7 @@ from in_memory.quiet_host import QuietHost
 from quorate.model.base import encode
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.host_connection import open_message
+from quorate.node.service.host_connection import build_open_message
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
@@ -45,7 +45,7 @@ def set_secrets(line: CommandLine, directory: Path) -> None:
 async def run_in_host(line: CommandLine, secret_keys: SecretKeys | None, state: ReportedState) -> QuietHost:
     """Bring the resource online in a host until it reports this state. Log its messages as the service does."""
     (known,) = line.world.view.resources.values()
-    host, kind, command = QuietHost(secret_keys), find_type(known.record.type), open_message(known.record)
+    host, kind, command = QuietHost(secret_keys), find_type(known.record.type), build_open_message(known.record)
     instance = Instance(command, kind, resolve_properties(kind.manifest, command.properties, command.secrets), host)
     await instance.open()
     instance.handle_event(phases.OnlineRequested())

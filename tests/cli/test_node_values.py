@@ -14,7 +14,7 @@ from quorate.model.records import Put
 from quorate.model.resources.node_check import NodeCheck, PreflightResult
 from quorate.model.resources.node_values import effective_values
 from quorate.model.resources.workload import ResourceSpec
-from quorate.node.service.host_connection import RelatedNames, open_message
+from quorate.node.service.host_connection import ResourceContext, build_open_message
 from quorate.schema.can_run import CanRunRequest
 
 GENERAL = {"address": "192.0.2.80", "network": "eth1"}
@@ -35,7 +35,7 @@ def test_each_node_gets_its_own_value_also_after_a_new_name(line: CommandLine) -
     line.run("config", "rename", "node", "node2", "second")
     assert shown(line) == {**GENERAL, "network@second": "bond0"}
     (known,) = line.world.view.resources.values()
-    told = [open_message(known.record, RelatedNames(node_number=node)).properties for node in (1, 2)]
+    told = [build_open_message(known.record, ResourceContext(node_number=node)).properties for node in (1, 2)]
     assert told == [GENERAL, {**GENERAL, "network": "bond0"}]
     line.run("resource", "copy", "front", "twin", "address=192.0.2.81", "network@second=", "network@node3=eth3")
     assert shown(line, "twin") == {**GENERAL, "address": "192.0.2.81", "network@node3": "eth3"}

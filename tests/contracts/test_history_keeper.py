@@ -18,7 +18,7 @@ from quorate.adapters.etcd.messages import StatusResponse
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Put, StorePosition
 from quorate.node.tasks.compaction import (
-    RETENTION_S,
+    HISTORY_RETENTION_S,
     CompactionTask,
     RevisionHistory,
     corruption_problem,
@@ -81,10 +81,10 @@ async def test_only_the_coordinator_deletes_history_and_the_newest_values_stay(e
     idle, leading = keeper(etcd_client, revision, leads=False), keeper(etcd_client, revision)
     for one in (idle, leading):
         await one.check(0.0)
-    await idle.check(RETENTION_S)
+    await idle.check(HISTORY_RETENTION_S)
     async with aclosing(store.watch("/k", after_revision=1)) as batches:
         assert (await anext(batches)).changes, "history is there"
-    await leading.check(RETENTION_S)
+    await leading.check(HISTORY_RETENTION_S)
     with pytest.raises(Compacted):
         async with aclosing(store.watch("/k", after_revision=1)) as batches:
             await anext(batches)
@@ -98,7 +98,7 @@ async def test_only_the_coordinator_deletes_history_and_the_newest_values_stay(e
 async def test_full_database_accepts_changes_again_although_its_member_is_the_leader(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.node.tasks.compaction.WASTE_LIMIT_BYTES", MIB)
+    monkeypatch.setattr("quorate.node.tasks.compaction.DEFRAG_THRESHOLD_BYTES", MIB)
     quota_bytes = 8 * MIB
     with running_members(tmp_path, ["one"], quota_bytes=quota_bytes) as members:
         endpoint = members.client_url("one")
@@ -115,7 +115,7 @@ async def test_full_database_accepts_changes_again_although_its_member_is_the_le
             await full.check(0.0)
             assert [problem.code for problem in full.problems] == ["store_no_space"]
             while full.problems:  # etcd deletes history in the background
-                await full.check(RETENTION_S)
+                await full.check(HISTORY_RETENTION_S)
             await store.commit([], [Put("/k", b"again")])
 
 

@@ -20,9 +20,9 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import Put
-from quorate.node.etcd.member_age import MemberAge
-from quorate.node.etcd.member_health import COMPARE_SOON_S, QUIET_INTERVAL_S, MemberHealthTask
-from quorate.node.etcd.port_check import PortCheck
+from quorate.node.etcd.member_age import RollbackGuard
+from quorate.node.etcd.member_health import DATA_COMPARISON_RETRY_S, IDLE_POLL_INTERVAL_S, MemberHealthTask
+from quorate.node.etcd.port_check import PortConflictDetector
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.sentinel_channel import EndProcess
 
@@ -72,8 +72,10 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             context.key_prefix, context.urls, context.is_listed_as_up = "/q/", {1: own, 2: other}, False
             context.processes = {"etcd": os.getpid()}
             context.file_paths.store.mkdir(parents=True)
-            age = MemberAge(context, no_copy, listed)
-            watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: clock[0])
+            age = RollbackGuard(context, no_copy, listed)
+            watch = MemberHealthTask(
+                context, age, PortConflictDetector(context), lambda: None, lambda: None, lambda: clock[0]
+            )
             assert watch.trusted
             watch.set_pid(os.getpid())
             assert not watch.trusted, "it was started with this service, or after it"
@@ -86,7 +88,7 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             assert "start the other voters" in await remedy(world, "store_members_disagree")
             assert watch.problem() is None, "the status names it once"
             context.urls = {1: own, 2: other, 3: other}  # as the remedy says
-            clock[0] += COMPARE_SOON_S
+            clock[0] += DATA_COMPARISON_RETRY_S
             await watch.check()
             assert not await remedy(world, "store_members_disagree")
             assert "rebuild-member node1" in await remedy(world, "store_member_fails")
@@ -121,7 +123,7 @@ async def test_older_member_is_stopped_only_if_it_has_no_leader_at_that_moment(
             context = GivenContext(nodes=nodes, etcd_client=etcd_client, root=tmp_path)
             context.urls = {1: own if has_leader else own.rpartition(":")[0] + ":1"}
             await fill(own, b"")
-            age = MemberAge(context, no_copy, listed)
+            age = RollbackGuard(context, no_copy, listed)
             for _ in range(2):
                 age.record_progress(0xB1, 7, led=False)
             newer = Heard(
@@ -140,8 +142,10 @@ async def test_working_member_is_asked_less_often_while_nothing_changes(world: N
             context = GivenContext(world.view, world.store, etcd_client=etcd_client, root=tmp_path)
             context.urls, context.processes, context.report = {1: own}, {"etcd": os.getpid()}, REPORT
             context.file_paths.store.mkdir(parents=True)
-            age = MemberAge(context, no_copy, listed)
-            watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: clock[0])
+            age = RollbackGuard(context, no_copy, listed)
+            watch = MemberHealthTask(
+                context, age, PortConflictDetector(context), lambda: None, lambda: None, lambda: clock[0]
+            )
 
             async def is_asked() -> bool:
                 """Check once. Each answer of the member, except the first one, causes a message to the sentinel."""
@@ -152,7 +156,7 @@ async def test_working_member_is_asked_less_often_while_nothing_changes(world: N
 
             await fill(own, b"")
             assert [await is_asked() for _ in range(3)] == [False, True, False]
-            clock[0] += QUIET_INTERVAL_S
+            clock[0] += IDLE_POLL_INTERVAL_S
             assert [await is_asked() for _ in range(2)] == [True, False]
             revision = (await world.store.commit([], [Put("unused", b"")])).position.revision
             await wait_for_cache(world, revision)
@@ -171,8 +175,10 @@ async def test_log_from_before_the_start_of_the_node_explains_no_failure(
         context.urls, context.processes = {1: nobody}, {"etcd": os.getpid()}
         context.file_paths.log.mkdir(parents=True)
         (context.file_paths.log / "etcd.log").write_text("failed to read: unexpected EOF\n")
-        age = MemberAge(context, no_copy, listed)
-        watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: clock[0])
+        age = RollbackGuard(context, no_copy, listed)
+        watch = MemberHealthTask(
+            context, age, PortConflictDetector(context), lambda: None, lambda: None, lambda: clock[0]
+        )
         await watch.check()
         (context.file_paths.log / "etcd.log").write_text(f"failed to read: unexpected EOF\n{new_line}")
         clock[0] += 60.0

@@ -35,7 +35,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, Assignment, ResourceFlags, ResourceSpec
 from quorate.model.text.formatting import humanize_identifier
-from quorate.node.service.decisions.coordinator import NodeUptimes
+from quorate.node.service.decisions.coordinator import NodeUptimeTracker
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup
 from quorate.schema.nodes import DrainRequest, ResumeRequest
@@ -335,7 +335,7 @@ class GroupStage(Stage):
     def why(self, name: str) -> Iterator[str]:
         """Yield the rule for every node, and what the group waits for."""
         view = self.cluster.view
-        decision_time = NodeUptimes().decision_time(view, self.cluster.wall_s())
+        decision_time = NodeUptimeTracker().decision_time(view, self.cluster.wall_s())
         found = explain_group(view, name, decision_time)
         for node in found.nodes:
             place = "owner" if node.owner else f"rank {node.rank}" if node.rank else "cannot"
@@ -432,7 +432,7 @@ class GroupStage(Stage):
         words = f"{humanize_identifier(state_of_group(view, group))} on {node_name(view, known.record.owner)}"
         spec = view.groups[group].record
         placement_state = PlacementState(view, self.cluster.wall_s())
-        decision_time = NodeUptimes().decision_time(view, self.cluster.wall_s())
+        decision_time = NodeUptimeTracker().decision_time(view, self.cluster.wall_s())
         waits = [format_reason(view, reason) for reason in decide_group(placement_state, spec, decision_time).waits]
         order = StartOrder(view, self.cluster.wall_s()).wait_of(spec)
         if order is not None and "offline" in words and view.intent(group).persistent_state:

@@ -37,7 +37,7 @@ from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Lag, ReplicaDetails, ReplicationRecord
 from quorate.model.resources.workload import ResourceFlags
-from quorate.node.tasks.alerts import build_message
+from quorate.node.tasks.alerts import build_alert_message
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.runtime.overriding import override
@@ -146,7 +146,7 @@ class ReaderStage(GroupStage):
         for alert in self._alerts.update(self.view, problems, wall_s, lambda: str(next(self._ids))):
             self.cluster.put(keys.ALERT + alert.id, alert)
         for alert, receiver, phase in list(due_notifications(self.view, wall_s)):
-            self._messages.append(build_message("alpha", alert, phase).text)
+            self._messages.append(build_alert_message("alpha", alert, phase).text)
             if phase == "began":
                 self._read("alert", self._messages[-1:])
             self.cluster.put(keys.ALERT + alert.id, with_delivery_result(alert, receiver.name, phase, wall_s, ""))

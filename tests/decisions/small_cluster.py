@@ -21,7 +21,7 @@ from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, Assignment, ResourceFlags, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
-from quorate.node.service.decisions.group_owner import GroupOwner
+from quorate.node.service.decisions.group_owner import LocalGroupManager
 from quorate.node.service.decisions.outputs import HostCommand
 
 START_WALL_S = 1_800_000_000.0
@@ -53,7 +53,7 @@ class SmallCluster:
         self._epoch = 0
         self._leader = 0
         self._lives: dict[int, int] = {}
-        self._group_owners: dict[int, GroupOwner] = {}
+        self._group_owners: dict[int, LocalGroupManager] = {}
         self._coordinator: Coordinator | None = None
         self.set_back_s = 0.0
         """By how many seconds the wall clocks were set back."""
@@ -102,7 +102,7 @@ class SmallCluster:
     def up(self, node: int) -> None:
         """Let the node take part, with a new incarnation."""
         self._lives[node] = self._lives.get(node, 0) + 1
-        self._group_owners[node] = GroupOwner(node, self.view, self.wall_s)
+        self._group_owners[node] = LocalGroupManager(node, self.view, self.wall_s)
         self._member(node, "up")
         self._lead()
 
@@ -149,7 +149,7 @@ class SmallCluster:
                 return
         raise AssertionError("it never settles")
 
-    def _own(self, node: int, group_owner: GroupOwner) -> bool:
+    def _own(self, node: int, group_owner: LocalGroupManager) -> bool:
         order, busy = StartOrder(self.view, self.wall_s()), False
         for group in sorted(self.view.groups, key=lambda g: (-self.view.groups[g].record.priority, g)):
             for output in group_owner.run(group, self.now, self.incarnation(node), order, lease_valid=True, up=True):

@@ -23,7 +23,7 @@ from quorate.adapters.kernel.neighbours import ANNOUNCE_SCHEDULE_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, VIRTUAL_IP
-from quorate.node.etcd.member_age import load_seen_logs
+from quorate.node.etcd.member_age import load_log_positions
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.backup_archive import read_archive
 
@@ -372,7 +372,7 @@ def until_known_as_older(cluster: Cluster, copy: Path, member: int, *nodes: str)
     assert copied is not None
 
     def knows_more(node: str) -> bool:
-        seen = load_seen_logs(state(cluster, node) / "seen-members.json").get(member)
+        seen = load_log_positions(state(cluster, node) / "seen-members.json").get(member)
         return seen is not None and copied.is_older_than(seen)
 
     until(f"{nodes} know of newer data", lambda: all(map(knows_more, nodes)), TIMEOUT_S)

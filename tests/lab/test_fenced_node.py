@@ -14,7 +14,7 @@ from real_nodes.under_watch import until
 from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
-from quorate.node.config.paths import ROOT_VARIABLE
+from quorate.node.config.paths import ROOT_ENV_VAR
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
@@ -33,7 +33,7 @@ def know_agents(lab: Lab, directory: Path) -> None:
     """Restart every service, so that it reads the folder of the fence agents. Running groups are not affected."""
     install(directory)
     for machine in lab.plan.node_machines:
-        settings = Path(lab.backend.environment(machine)[ROOT_VARIABLE]) / "etc/quorate/node.toml"
+        settings = Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml"
         with settings.open("a") as file:
             print(f'fence_agents = "{directory}"', file=file)
         lab.kill(machine.number, ["service"])

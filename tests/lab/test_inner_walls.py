@@ -22,7 +22,7 @@ from real_nodes.under_watch import until
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
-from quorate.node.config.paths import ROOT_VARIABLE
+from quorate.node.config.paths import ROOT_ENV_VAR
 
 pytestmark = pytest.mark.etcd
 
@@ -99,7 +99,7 @@ def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab:
     short = lab.directory.parent
     install(short / "agents")
     for machine in lab.plan.node_machines:
-        with (Path(lab.backend.environment(machine)[ROOT_VARIABLE]) / "etc/quorate/node.toml").open("a") as file:
+        with (Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml").open("a") as file:
             print(f'fence_agents = "{short}/agents"', file=file)
     for node in (*SURVIVORS, 3):  # the services read the folder of the agents at their start
         lab.kill(node, ["service"])

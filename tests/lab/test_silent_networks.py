@@ -18,7 +18,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 from quorate.files.cgroups import cgroup_directory_of, set_frozen
 from quorate.lab.backends import processes_by_role
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, group_processes
-from quorate.node.etcd.member_health import election_ms_of
+from quorate.node.etcd.member_health import read_election_timeout_ms
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("procps")]
@@ -141,7 +141,7 @@ def test_node_that_stands_still_within_a_longer_lease_keeps_its_group(
 
 def elections_ms(cluster: Cluster) -> set[int]:
     found = (processes_by_role(cluster.lab.backend.processes(cluster.lab.machine(node))) for node in NODES)
-    return {election_ms_of(pid) for roles in found for pid in roles.get("etcd", [0])}
+    return {read_election_timeout_ms(pid) for roles in found for pid in roles.get("etcd", [0])}
 
 
 @pytest.mark.soak

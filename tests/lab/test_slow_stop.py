@@ -14,7 +14,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import ClusterBootstrap
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import CLI_ARGV
-from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
+from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.etcd
@@ -30,7 +30,7 @@ class Impatient(ClusterBootstrap):
     @override
     def _write_settings(self, machine: Machine) -> None:
         ClusterBootstrap._write_settings(self, machine)
-        settings = FilePaths(Path(self.backend.environment(machine)[ROOT_VARIABLE])).settings
+        settings = FilePaths(Path(self.backend.environment(machine)[ROOT_ENV_VAR])).settings
         settings.write_text(f"{settings.read_text()}shutdown_limit_s = {SHUTDOWN_TIMEOUT_S}\n")
 
 

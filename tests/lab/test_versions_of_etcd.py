@@ -15,7 +15,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 from quorate.adapters.etcd.program import find_binary
 from quorate.lab.scenario import group_processes
 from quorate.model.quorum.etcd_versions import parse_etcd_version
-from quorate.node.etcd.release_check import version_of
+from quorate.node.etcd.release_check import read_binary_version
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(500)]
 TIMEOUT_S = 60.0
@@ -40,7 +40,7 @@ def versions(cluster: Cluster) -> set[str]:
 
 def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one(tmp_path: Path) -> None:
     old, new, too_new = find_binary(os.environ), bundled_etcd(), tmp_path / "etcd"
-    assert parse_etcd_version(version_of(old)) < parse_etcd_version(version_of(new)), (
+    assert parse_etcd_version(read_binary_version(old)) < parse_etcd_version(read_binary_version(new)), (
         "this test needs an etcd older than the bundled one"
     )
     too_new.write_text("#!/bin/sh\necho etcd Version: 3.6.14\n")
@@ -53,7 +53,7 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
             with seen_from_here(lab, node, "/etc/quorate/node.toml").open("a") as settings:
                 settings.write(f'etcd = "{PROGRAM}"\n')
             scenario.cli(1, "node", "upgrade", f"node{node}", "--wait")  # the new service reads the setting
-        until("all nodes report their version", lambda: versions(cluster) == {version_of(old)}, TIMEOUT_S)
+        until("all nodes report their version", lambda: versions(cluster) == {read_binary_version(old)}, TIMEOUT_S)
 
         def assert_refused(program: Path) -> None:
             install(cluster, 3, program)
@@ -71,7 +71,7 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
                 install(cluster, node, new)
             until("it is advised", lambda: "node upgrade" in remedy(cluster, "member_runs_former_etcd"), TIMEOUT_S)
             scenario.cli(1, "cluster", "upgrade", "--in-place", "--command", "true")
-            assert versions(cluster) == {version_of(new)}
+            assert versions(cluster) == {read_binary_version(new)}
             assert (logs.stops(), group_processes(lab, lab.machine(PREFERRED_NODE))) == ([], programs)
-        if parse_etcd_version(version_of(old))[:2] < parse_etcd_version(version_of(new))[:2]:
+        if parse_etcd_version(read_binary_version(old))[:2] < parse_etcd_version(read_binary_version(new))[:2]:
             assert_refused(old)

@@ -15,7 +15,7 @@ from quorate.core.authority.timings import PROFILES
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
-from quorate.node.config.paths import ROOT_VARIABLE
+from quorate.node.config.paths import ROOT_ENV_VAR
 
 pytestmark = pytest.mark.etcd
 
@@ -40,7 +40,7 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     dog = lab.directory / "dog"
     dog.touch()
     machine = lab.machine(3)
-    settings = Path(lab.backend.environment(machine)[ROOT_VARIABLE]) / "etc/quorate/node.toml"
+    settings = Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml"
     without_watchdog = settings.read_text()
     settings.write_text(f'{without_watchdog}watchdog = "{dog}"\nwatchdog_timeout_s = {TIMEOUT_S}\n')
     lab.power_off(3)

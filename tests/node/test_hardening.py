@@ -6,12 +6,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-from quorate.node.hardening import is_locked, lock_for_process
+from quorate.node.hardening import acquire_process_lock, is_locked
 
 HOLDER = """
 import pathlib, sys
-from quorate.node.hardening import lock_for_process
-print(lock_for_process(pathlib.Path(sys.argv[1]), 0.0) is not None, flush=True)
+from quorate.node.hardening import acquire_process_lock
+print(acquire_process_lock(pathlib.Path(sys.argv[1]), 0.0) is not None, flush=True)
 sys.stdin.read()
 """
 
@@ -26,6 +26,6 @@ def test_lock_is_held_until_the_process_that_holds_it_has_ended(tmp_path: Path) 
         assert holder.stdout.readline() == "True\n"
         assert is_locked(path)
         assert is_locked(path), "looking takes nothing"
-        assert lock_for_process(path, 0.0) is None
+        assert acquire_process_lock(path, 0.0) is None
         holder.kill()
     assert not is_locked(path)

@@ -12,7 +12,7 @@ from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES
 from quorate.model.resources.properties import check_property_value
 from quorate.model.text.log_rate_limit import MAX_LINES_PER_PERIOD, RATE_LIMIT_PERIOD_S
 from quorate.node.hardening import log as sentinel_log
-from quorate.node.log import LEVELS, RETRY_PERIOD_S, DaemonLog, LibraryLogHandler
+from quorate.node.log import LEVELS, RETRY_LOG_INTERVAL_S, DaemonLog, LibraryLogHandler
 
 
 def lines(capsys: pytest.CaptureFixture[str]) -> list[dict[str, object]]:
@@ -43,7 +43,7 @@ def test_same_reason_for_a_retry_is_logged_once_a_minute(capsys: pytest.CaptureF
         (0.5, "slow"),
         (1.0, "gone"),
         (1.5, "slow"),
-        (1.0 + RETRY_PERIOD_S, "gone"),
+        (1.0 + RETRY_LOG_INTERVAL_S, "gone"),
     ):
         log.retry("votes", detail=detail)
     assert [line["detail"] for line in lines(capsys)] == ["slow", "gone", "gone"]

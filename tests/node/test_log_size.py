@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from quorate.files.log_rotation import MAX_LOG_BYTES, limit_log_size
-from quorate.node.log_size import CHECK_INTERVAL_S, QUIET_INTERVAL_S, limit_log_sizes
+from quorate.node.log_size import CHECK_INTERVAL_S, IDLE_CHECK_INTERVAL_S, limit_log_sizes
 
 
 def test_log_is_emptied_while_a_process_writes_to_it_and_its_text_is_kept(tmp_path: Path) -> None:
@@ -59,4 +59,10 @@ async def test_logs_are_checked_less_often_while_none_of_them_grows(tmp_path: Pa
 
     with pytest.raises(asyncio.CancelledError):
         await limit_log_sizes(tmp_path, rest)
-    assert pauses == [CHECK_INTERVAL_S, CHECK_INTERVAL_S, QUIET_INTERVAL_S, CHECK_INTERVAL_S, QUIET_INTERVAL_S]
+    assert pauses == [
+        CHECK_INTERVAL_S,
+        CHECK_INTERVAL_S,
+        IDLE_CHECK_INTERVAL_S,
+        CHECK_INTERVAL_S,
+        IDLE_CHECK_INTERVAL_S,
+    ]

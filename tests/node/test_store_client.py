@@ -212,7 +212,7 @@ async def test_outcome_of_a_request_that_fails_at_once_is_returned_after_a_pause
     monkeypatch: pytest.MonkeyPatch, problem: StoreError, request_: ReadRequest | CommitRequest
 ) -> None:
     """The run loop asks again when it has an outcome. Without a pause it would overload a database with an alarm."""
-    monkeypatch.setattr(store_link, "RETRY_PAUSE_S", 3600.0)
+    monkeypatch.setattr(store_link, "RETRY_DELAY_S", 3600.0)
     asking = asyncio.create_task(execute_request(Raising(problem), request_, HASTY))
     for _ in range(20):
         await asyncio.sleep(0)

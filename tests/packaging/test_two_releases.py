@@ -17,7 +17,7 @@ from real_nodes.under_watch import until
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_MOUNT_POINT
 from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP
-from quorate.node.etcd.release_check import version_of
+from quorate.node.etcd.release_check import read_binary_version
 
 pytestmark = [
     pytest.mark.root,
@@ -95,7 +95,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(previous
             assert "upgrade-level" in execute(lab, number, f"! {monitor} 2>&1"), "1.0 would send it alerts"
             for asked in (1, 3):
                 move_to_each(lab, asked)
-        bundled = version_of(bundled_etcd())
+        bundled = read_binary_version(bundled_etcd())
         until("all members run the bundled etcd", lambda: {*versions(lab, 1, "etcd").values()} == {bundled}, TIMEOUT_S)
         execute(lab, 1, "quorate node restart node2 --wait")
         move_to_each(lab, 2)

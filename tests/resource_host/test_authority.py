@@ -19,7 +19,7 @@ FIRST = key_files.initial_keys(key_files.generate_keys("c", 1))
 
 
 def key_file(held: NodeKeys) -> bytes:
-    return key_files.key_files(held)[key_names.HEARTBEAT_KEY_FILE]
+    return key_files.key_file_contents(held)[key_names.HEARTBEAT_KEY_FILE]
 
 
 async def credentials(node: str, held: NodeKeys = FIRST, resource_id: str = "db") -> Credentials:

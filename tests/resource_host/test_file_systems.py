@@ -26,7 +26,7 @@ from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.node.sentinel.handles_server import HandlesServer
-from quorate.node.sentinel.processes import Children
+from quorate.node.sentinel.processes import ChildProcessTable
 from quorate.wire.handles import FileSystemHandle
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState, State, Terminate
 
@@ -333,7 +333,7 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
     handles = HandleRegistry(tmp_path / "holdings", "this boot")
     handles.begin_incarnation("1.a")
     handles.add(FileSystemHandle(device, file_systems.device_number(device)), "r")
-    no_children = Children(tmp_path / "log", lambda _: None, lambda *_: None)
+    no_children = ChildProcessTable(tmp_path / "log", lambda _: None, lambda *_: None)
     with writer(point) as program:
         HandlesServer(handles, selector, lambda: False, ended.append).terminate_all("1.a", no_children)
         while not ended:

@@ -18,7 +18,7 @@ from quorate.files.mounts import is_mounted_anywhere
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.node.sentinel.handles_server import HandlesServer
-from quorate.node.sentinel.processes import Children
+from quorate.node.sentinel.processes import ChildProcessTable
 from quorate.wire.handles import NetworkFileSystemHandle
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState
 
@@ -117,7 +117,7 @@ def test_sentinel_ends_the_use_of_a_network_file_system(server: Server, tmp_path
     handles = HandleRegistry(tmp_path / "holdings", "this boot")
     handles.begin_incarnation("1.a")
     handles.add(NetworkFileSystemHandle(server.source), "r")
-    no_children = Children(tmp_path / "log", lambda _: None, lambda *_: None)
+    no_children = ChildProcessTable(tmp_path / "log", lambda _: None, lambda *_: None)
     with user_of(point) as program:
         HandlesServer(handles, selector, lambda: False, ended.append).terminate_all("1.a", no_children)
         while not ended:

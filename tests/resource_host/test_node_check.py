@@ -16,7 +16,7 @@ from quorate.model.base import encode
 from quorate.model.resources.node_check import PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.node.service.node_checks import NodeChecks
+from quorate.node.service.node_checks import PreflightRunner
 from quorate.resources import find_manifest
 from quorate.resources.loading.custom_types import types_directory
 from quorate.runtime.own_programs import python_module
@@ -44,7 +44,7 @@ class Own(ResourceType):
 async def look(kind: str, *, timeout_s: float = 30, **properties: Any) -> PreflightResult | None:
     """Ask a type about this machine."""
     complete = resolve_properties(find_manifest(kind), properties)
-    return await NodeChecks(timeout_s).run(PreflightRequest(type=kind, node="node1", properties=complete))
+    return await PreflightRunner(timeout_s).run(PreflightRequest(type=kind, node="node1", properties=complete))
 
 
 async def results(kind: str, **properties: Any) -> dict[str, tuple[bool, str]]:
@@ -139,7 +139,7 @@ async def test_type_that_does_not_answer_in_time_is_ended(tmp_path: Path, monkey
 
 
 async def test_type_that_this_node_does_not_have_is_reported() -> None:
-    found = await NodeChecks(30).run(PreflightRequest(type="no_such_type"))
+    found = await PreflightRunner(30).run(PreflightRequest(type="no_such_type"))
     assert found is not None
     assert "no_such_type" in found.unusable
 

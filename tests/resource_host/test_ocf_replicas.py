@@ -18,7 +18,7 @@ from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus
-from quorate.node.service.program_requests import ProgramRequests
+from quorate.node.service.program_requests import ProgramRequestHandler
 from quorate.resources import UnknownType, find_type
 from quorate.resources.ocf.replica import CloneRoles, OcfReplica, notify_variables
 from quorate.sdk.memory import MemoryContext, MemoryValues, World
@@ -43,7 +43,7 @@ class Nodes:
 
     def _make(self, node: int, values: MemoryValues, end: contextlib.ExitStack) -> OcfReplica:
         given = GivenContext(self.world.view, self.world.store, node=node)
-        requests = ProgramRequests(given, self.world.types, ProgramLocks(), lambda: True)
+        requests = ProgramRequestHandler(given, self.world.types, ProgramLocks(), lambda: True)
 
         async def answer(request: ProgramRequest) -> ProgramAnswer:
             assignment = self.world.view.assignments[self.world.group_id("web")].record

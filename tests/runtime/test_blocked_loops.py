@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from in_every_process import loop_watch
 
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.runtime.child_programs import ChildProgram
 
 FAULTS = {
@@ -28,7 +28,7 @@ async def test_blocking_work_is_found_in_a_task_of_a_server_but_not_in_a_thread(
 ) -> None:
     monkeypatch.setattr(loop_watch, "LONGEST_CALLBACK_S", 0.05 / loop_watch.slowdown())
     (tmp_path / "var/lib/quorate").mkdir(parents=True)
-    module: dict[str, Any] = {"folder": tmp_path, "write_file": write_file, "ChildProgram": ChildProgram}
+    module: dict[str, Any] = {"folder": tmp_path, "write_file": write_file_atomically, "ChildProgram": ChildProgram}
     source = f"import time\ndef work():\n    {FAULTS[finding]}\nasync def task():\n    work()"
     exec(compile(source, "/src/quorate/node/tasks/new_task.py", "exec"), module)
     await asyncio.to_thread(module["work"])

@@ -17,7 +17,7 @@ from quorate.adapters.fencing import FenceAgentRunner
 from quorate.model.problems import Refused
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
-from quorate.node.config.settings import load, password_problem
+from quorate.node.config.settings import check_proxy_password_exposure, load
 from quorate.runtime import process_setup
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import NICE, can_raise_priority, export_proxy, raise_priority
@@ -134,4 +134,4 @@ def test_a_command_reaches_object_stores_through_the_proxy_of_the_node(monkeypat
 def test_readable_password_of_the_proxy_is_noticed(tmp_path: Path, user: str, mode: int, warns: bool) -> None:
     (file := tmp_path / "node.toml").write_text(f'proxy = "http://{user}proxy:3128"')
     file.chmod(mode)
-    assert bool(password_problem(load(file), file, "n1")) == warns
+    assert bool(check_proxy_password_exposure(load(file), file, "n1")) == warns

@@ -18,8 +18,8 @@ from quorate.model.cluster.topology import InterfaceState, NetworkState
 from quorate.model.monitoring.incident import IncidentOutcome
 from quorate.model.resources.workload import DisplayResourceState, GroupState
 from quorate.model.text.formatting import humanize_identifier
-from quorate.node.config.settings import RANGES, Settings
-from quorate.node.sentinel.node_cgroups import NODE_WEIGHT
+from quorate.node.config.settings import SETTING_RANGES, Settings
+from quorate.node.sentinel.node_cgroups import NODE_CPU_WEIGHT
 from quorate.runtime.own_programs import RESTART_STATUS
 from quorate.runtime.process_setup import NICE, OOM_SCORE_ADJ
 from quorate.schema.checks import ShownCheckState
@@ -57,9 +57,9 @@ def test_documented_default_of_each_setting_is_correct(key: str) -> None:
     assert rows("node-toml.md")[key][2] == shown
 
 
-@pytest.mark.parametrize("key", RANGES)
+@pytest.mark.parametrize("key", SETTING_RANGES)
 def test_documented_range_of_each_setting_is_correct(key: str) -> None:
-    minimum, maximum = RANGES[key]
+    minimum, maximum = SETTING_RANGES[key]
     said = rows("node-toml.md")[key][1]
     assert said == "port" if (minimum, maximum) == (1, 65535) else said.startswith(f"{minimum} to {maximum}")
 
@@ -174,7 +174,7 @@ def test_systemd_unit_gives_a_witness_host_the_priority_that_nodes_have() -> Non
     assert {name: int(value) for name, value in found.items()} == {
         "Nice": NICE,
         "OOMScoreAdjust": OOM_SCORE_ADJ,
-        "CPUWeight": NODE_WEIGHT,
+        "CPUWeight": NODE_CPU_WEIGHT,
     }
 
 

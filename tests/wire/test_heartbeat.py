@@ -13,7 +13,7 @@ from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.network.sessions import Envelope
 from quorate.model.quorum.member_log import RaftLogPosition
-from quorate.node.sentinel.loop import Send, SentinelLoop
+from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
 from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, VERSION, BadDatagram, Frame, _mac, decode_frame, encode_frame
 
 KEY = b"k" * 32
@@ -94,7 +94,7 @@ def test_datagram_with_one_wrong_value_is_refused_or_does_no_harm(position: int,
     loop.set_peers({1: ("a",)}, 100.0)
     loop.receive("a", frame, 100.0)
     for output in loop.take_outputs():
-        if isinstance(output, Send):
+        if isinstance(output, SendDatagram):
             decode_frame(encode_frame(output.frame, KEY), KEY)
 
 

@@ -22,7 +22,7 @@ from quorate.lab.backends import Backend, error_text
 from quorate.lab.plan import CLIENT_NETWORK, CLUSTER_NETWORKS, LabError, LabPlan, Machine
 from quorate.lab.qemu import CONSOLE_LOG
 from quorate.lab.virtual_machines import VirtualMachineBackend
-from quorate.node.config.paths import ROOT_VARIABLE
+from quorate.node.config.paths import ROOT_ENV_VAR
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 READY_TIMEOUT_S: Final = 30.0
@@ -180,7 +180,7 @@ class ClusterBootstrap:
         lines += self.settings
         if not lines:
             return
-        root = self.backend.environment(machine).get(ROOT_VARIABLE, "")
+        root = self.backend.environment(machine).get(ROOT_ENV_VAR, "")
         argv = shell_command(_WRITE_SETTINGS, f"{root}/etc/quorate", "\n".join(lines))
         done = backends.run(self.backend, machine, argv, timeout_s=self._timeout_s)
         if done.returncode:

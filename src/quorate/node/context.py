@@ -100,7 +100,7 @@ class NodeContext:
         """Return the specs of all nodes, from the cache or, before the first read of etcd, from disk."""
         return tuple(known.record for known in self.view.nodes.values()) or self.saved_cluster.nodes
 
-    def own_spec(self) -> NodeSpec:
+    def local_spec(self) -> NodeSpec:
         """Return this node's spec, from the cache or, before the first read of etcd, from disk."""
         return next(spec for spec in (*self.nodes(), *self.saved_cluster.nodes) if spec.node == self.node)
 
@@ -108,9 +108,9 @@ class NodeContext:
         """Return the client URL of a node's etcd member."""
         return self.view.nodes[node].record.client_url
 
-    def own_member_url(self) -> str:
+    def local_member_url(self) -> str:
         """Return the client URL of this node's etcd member, or "" if this node has no vote."""
-        spec = self.own_spec()
+        spec = self.local_spec()
         return spec.client_url if spec.votes else ""
 
     def other_member_urls(self) -> dict[str, str]:
@@ -153,7 +153,7 @@ class NodeContext:
         """Return the heartbeat status of each peer, as the sentinel last reported it."""
         return self.report.heard if self.report is not None else ()
 
-    def hears(self, node: int) -> bool:
+    def receives_heartbeats_from(self, node: int) -> bool:
         """Return True if heartbeats from `node` are arriving."""
         return any(one.peer.node == node and not one.silent for one in self.heard())
 

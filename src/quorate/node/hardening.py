@@ -1,6 +1,6 @@
 """Protect the sentinel from running out of memory, CPU time and file descriptors.
 
-`log` writes the sentinel's log, and `lock_for_process` ensures that only one sentinel runs. The sentinel imports this
+`log` writes the sentinel's log, and `acquire_process_lock` ensures that only one sentinel runs. The sentinel imports this
 module, so it uses only the standard library.
 """
 
@@ -30,7 +30,7 @@ OPEN_FILES_LIMIT: Final = 65536
 
 The sentinel needs a descriptor for each resource process, and for each connection to a resource host or the daemon."""
 
-LOCK_RETRY_S: Final = 0.05
+LOCK_RETRY_INTERVAL_S: Final = 0.05
 """Seconds between attempts to lock a file, because `flock` has no timeout."""
 
 
@@ -47,7 +47,7 @@ def log(text: str, process_name: str = "sentinel") -> None:
         pass  # a full disk or a closed terminal must not crash the node
 
 
-class ProblemLog:
+class DeduplicatingLogger:
     """Logs a persistent problem once, instead of after every failed attempt."""
 
     def __init__(self, process_name: str = "sentinel") -> None:
@@ -65,7 +65,7 @@ class ProblemLog:
         self._logged.pop(what, None)
 
 
-def lock_for_process(path: Path, timeout_s: float) -> int | None:
+def acquire_process_lock(path: Path, timeout_s: float) -> int | None:
     """Lock a file until this process exits. Return its descriptor, or None if it is still locked after `timeout_s`."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # The kernel releases the lock when this process exits.
@@ -88,13 +88,13 @@ def lock_with_timeout(descriptor: int, timeout_s: float) -> bool:
         except BlockingIOError:
             if time.monotonic() >= deadline_s:
                 return False
-            time.sleep(LOCK_RETRY_S)
+            time.sleep(LOCK_RETRY_INTERVAL_S)
         else:
             return True
 
 
 def is_locked(path: Path) -> bool:
-    """Return True if a process has locked the file with `lock_for_process`."""
+    """Return True if a process has locked the file with `acquire_process_lock`."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:

@@ -28,7 +28,7 @@ LEVELS: Final = ("trace", "debug", "info", "warning", "error")
 DEFAULT_LEVEL: Final = 3
 """A cluster's default `log_level`. The values 5 to 1 stand for the levels in `LEVELS`, and 0 for no logging."""
 
-RETRY_PERIOD_S: Final = 60.0
+RETRY_LOG_INTERVAL_S: Final = 60.0
 
 
 class DaemonLog:
@@ -40,10 +40,10 @@ class DaemonLog:
         self._retries: dict[tuple[str, str], float] = {}
         """The recently logged retries by event and reason, and until when each is suppressed."""
 
-    def set_level(self, own: str, of_cluster: int = DEFAULT_LEVEL) -> None:
+    def set_level(self, node_level: str, cluster_level: int = DEFAULT_LEVEL) -> None:
         """Set the log level to the more verbose of the node's (from node.toml, may be empty) and the cluster's."""
-        level = len(LEVELS) - of_cluster
-        self._min_level = min(level, LEVELS.index(own)) if own else level
+        level = len(LEVELS) - cluster_level
+        self._min_level = min(level, LEVELS.index(node_level)) if node_level else level
 
     def trace(self, event: str, **fields: object) -> None:
         """Log a high-frequency event, such as a request, at trace level."""
@@ -58,11 +58,11 @@ class DaemonLog:
         self._write("info", event, fields)
 
     def retry(self, event: str, *, detail: str) -> None:
-        """Log why a task retries. The same reason is logged at most once per `RETRY_PERIOD_S`."""
+        """Log why a task retries. The same reason is logged at most once per `RETRY_LOG_INTERVAL_S`."""
         now_s = self._now_s()
         self._retries = {retry: until_s for retry, until_s in self._retries.items() if now_s < until_s}
         if (event, detail) not in self._retries:
-            self._retries[event, detail] = now_s + RETRY_PERIOD_S
+            self._retries[event, detail] = now_s + RETRY_LOG_INTERVAL_S
             self.info(event, detail=detail)
 
     def warning(self, event: str, **fields: object) -> None:

@@ -12,17 +12,17 @@ from quorate.files.log_rotation import MAX_LOG_BYTES, limit_log_size
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 1.0
-QUIET_INTERVAL_S: Final = 4.0
+IDLE_CHECK_INTERVAL_S: Final = 4.0
 """Seconds until the next check if no log has grown since the last one."""
-DISK_TIMEOUT_S: Final = 10.0
+DISK_IO_TIMEOUT_S: Final = 10.0
 
 
 async def limit_log_sizes(directory: Path, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
     """Periodically truncate the oversized log files in `directory`. Runs until cancelled."""
-    disk = DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S)
+    disk = DiskExecutor(f"the disk of {directory}", DISK_IO_TIMEOUT_S)
     previous, size = -1, 0
     while True:
-        await sleep(QUIET_INTERVAL_S if size == previous else CHECK_INTERVAL_S)
+        await sleep(IDLE_CHECK_INTERVAL_S if size == previous else CHECK_INTERVAL_S)
         with contextlib.suppress(DiskNotResponding):
             previous, size = size, await disk.run(lambda: _shorten_logs(directory))
 

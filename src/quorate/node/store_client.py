@@ -37,8 +37,8 @@ from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.telemetry import DurationHistogram, Measurements
 
-MANY_ITEMS = 5000
-RETRY_PAUSE_S = 0.02
+THREAD_OFFLOAD_THRESHOLD_KEYS = 5000
+RETRY_DELAY_S = 0.02
 """The pause after a store request that failed immediately. Without it, the daemon's retries would use a whole CPU."""
 
 
@@ -65,7 +65,7 @@ class PrefixedStore:
         )
         self._durations["read"].add(boot_time_s() - sent_at)
         # Process many keys in a thread, so that the daemon still shows progress.
-        if len(snapshot.items) > MANY_ITEMS:
+        if len(snapshot.items) > THREAD_OFFLOAD_THRESHOLD_KEYS:
             return StoreSnapshot(snapshot.position, await in_thread(self._items, snapshot.items))
         return StoreSnapshot(snapshot.position, self._items(snapshot.items))
 
@@ -115,7 +115,7 @@ class PrefixedStore:
                 return Delete(self._prefix + key)
 
 
-EXTRA_WRITE_S: Final = 0.002
+TIMEOUT_PER_EXTRA_WRITE_S: Final = 0.002
 """How much each additional write extends a transaction's timeout.
 
 The coordinator assigns all groups of a lost node in one transaction, just when its machine is busiest."""
@@ -150,7 +150,7 @@ async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Respon
         await asyncio.gather(*attempts, return_exceptions=True)
 
 
-RESEND_AFTER: Final = (0.25, 0.35)
+RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
 """The fractions of its timeout after which a transaction without a response is sent again."""
 
 
@@ -165,7 +165,7 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
     attempts, done = list[asyncio.Task[CommitResult]](), set[asyncio.Task[CommitResult]]()
     ends_at_s = boot_time_s() + timeout_s
     try:
-        for part in (*(RESEND_AFTER if is_executed_once else ()), None):
+        for part in (*(RESEND_AT_TIMEOUT_FRACTIONS if is_executed_once else ()), None):
             left_s = ends_at_s - boot_time_s()
             commit = store.commit(request.guards, request.writes, timeout_s=left_s)
             attempts.append(start_task(commit, "commit", raises=Exception))
@@ -199,12 +199,14 @@ async def execute_request(
     try:
         if isinstance(request, ReadRequest):
             return await _read(store, request, timings.store_read_timeout_s)
-        timeout_s = timeout_factor * timings.store_commit_timeout_s + EXTRA_WRITE_S * (len(request.writes) - 1)
+        timeout_s = timeout_factor * timings.store_commit_timeout_s + TIMEOUT_PER_EXTRA_WRITE_S * (
+            len(request.writes) - 1
+        )
         return ResponseOutcome(sent_at, await _commit(store, request, timeout_s))
     except OutcomeUnknown:
         return UnknownOutcome() if isinstance(request, CommitRequest) else NotExecutedOutcome()
     except StoreError as problem:
-        await asyncio.sleep(RETRY_PAUSE_S)
+        await asyncio.sleep(RETRY_DELAY_S)
         # etcd raises NOSPACE for the write that filled the quota, although it has applied that write.
         unknown = isinstance(problem, StoreAlarm) and isinstance(request, CommitRequest)
         return UnknownOutcome() if unknown else NotExecutedOutcome()

@@ -24,7 +24,7 @@ from quorate.model.resources.workload import (
     ResourceStatus,
 )
 from quorate.model.security.shared_keys import KeyRotation
-from quorate.node.keys.certificate_signer import sign_for_cluster
+from quorate.node.keys.certificate_signer import issue_cluster_certificate
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.cluster import CustomCertificate
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
@@ -126,13 +126,13 @@ async def test_dns_names_of_the_core_group_follow_the_name_of_the_cluster(world:
 async def made_certificate(world: NodeInMemory) -> None:
     """Make the certificate that the coordinator makes."""
     names = certificate.subject_alt_names(world.view)
-    text, key = sign_for_cluster(world.signer._file_paths.pki, names)
+    text, key = issue_cluster_certificate(world.signer._file_paths.pki, names)
     record = certificate.build_certificate_record(world.view, text, key, world.secret_keys, "cluster", from_site=False)
     await world.put((keys.CLUSTER_CERTIFICATE, record))
 
 
 def given(world: NodeInMemory, *names: str) -> Command:
-    text, key = sign_for_cluster(world.signer._file_paths.pki, names)
+    text, key = issue_cluster_certificate(world.signer._file_paths.pki, names)
     request = CustomCertificate(certificate=text, key=key)
     assert pki.is_key_pair(text.encode(), key.encode())
     return lambda view, change_context: certificate.use_custom_certificate(view, request, change_context)

@@ -18,7 +18,7 @@ from quorate.model.problems import Refused
 from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest, RequiredDependency, ResourceClass, Timeouts
 from quorate.model.resources.type_reports import ResourceTypesStatus
-from quorate.node.service.host_connection import open_message
+from quorate.node.service.host_connection import build_open_message
 from quorate.schema.resources import ResourceChange
 
 
@@ -150,7 +150,7 @@ async def test_poll_intervals_that_are_not_set_come_from_the_resource_type(world
     found = show_resource(world, "d").common
     assert (found["is_alive_poll_interval_ms"], found["looks_alive_poll_interval_ms"]) == (7_000, 5_000)
     (disk,) = world.view.resources.values()
-    told = open_message(disk.record)
+    told = build_open_message(disk.record)
     assert (told.is_alive_poll_interval_ms, told.looks_alive_poll_interval_ms) == (7_000, 5_000), "the host uses them"
 
 

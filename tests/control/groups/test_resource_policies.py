@@ -32,7 +32,7 @@ from quorate.model.resources.probation import health_check_digest, settings_dige
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 from quorate.model.text.formatting import format_repeat_count
-from quorate.node.service.host_connection import flags_of
+from quorate.node.service.host_connection import flags_from_report
 from quorate.output.views import page_of
 from quorate.schema.groups import MoveRequest
 from quorate.schema.resources import ResourceChange
@@ -91,7 +91,7 @@ class Owner:
 
     def hears(self, state: channel.State) -> None:
         """Process what a resource host reports."""
-        self.run.record_state(state.resource_id, state.state.value, state.detail, flags_of(state))
+        self.run.record_state(state.resource_id, state.state.value, state.detail, flags_from_report(state))
 
     async def decides(self) -> list[str]:
         """Let a few seconds pass, and report each decision. Return the commands for the host."""

@@ -14,8 +14,8 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.problems import Refused
 from quorate.model.resources.workload import GroupIntent
-from quorate.node.service.decisions.group_owner import GroupOwner
-from quorate.node.service.decisions.outputs import ReplicaOrder
+from quorate.node.service.decisions.group_owner import LocalGroupManager
+from quorate.node.service.decisions.outputs import ReplicaCommand
 from quorate.runtime.overriding import override
 from quorate.schema.groups import AdoptionRequest
 
@@ -30,7 +30,7 @@ class AdoptingCluster(ReplicatedCluster):
         self.problem = ""
         """Why the named data cannot be adopted."""
         self.rebuilt: list[int] = []
-        self.waiting: dict[int, ReplicaOrder] = {}
+        self.waiting: dict[int, ReplicaCommand] = {}
         """The orders to copy from a primary that does not run yet."""
         self.change(type="postgresql")
         self.run()
@@ -39,7 +39,7 @@ class AdoptingCluster(ReplicatedCluster):
         self.rebuilt.clear()
 
     @override
-    def _obey_order(self, node: int, order: ReplicaOrder) -> None:
+    def _obey_order(self, node: int, order: ReplicaCommand) -> None:
         self.waiting.pop(node, None)
         match order.step:
             case AdoptData() if self.problem:
@@ -61,7 +61,7 @@ class AdoptingCluster(ReplicatedCluster):
                 super()._obey_order(node, order)
 
     @override
-    def _report(self, node: int, group_owner: GroupOwner) -> None:
+    def _report(self, node: int, group_owner: LocalGroupManager) -> None:
         if node in self.waiting:
             self._obey_order(node, self.waiting[node])
         super()._report(node, group_owner)

@@ -53,9 +53,9 @@ from quorate.model.resources.workload import (
     ResourceSpec,
     ResourceState,
 )
-from quorate.node.service.decisions.group_owner import GroupOwner
-from quorate.node.service.decisions.outputs import ReplicaOrder
-from quorate.node.service.decisions.replicas import REPORT_INTERVAL_S, ReplicaManager
+from quorate.node.service.decisions.group_owner import LocalGroupManager
+from quorate.node.service.decisions.outputs import ReplicaCommand
+from quorate.node.service.decisions.replicas import POSITION_REPORT_INTERVAL_S, ReplicaManager
 from quorate.runtime.overriding import override
 from quorate.schema.nodes import ConfirmOffRequest
 
@@ -84,14 +84,14 @@ class ReplicatedCluster(SmallCluster):
             list(self.settle())
 
     @override
-    def _own(self, node: int, group_owner: GroupOwner) -> bool:
+    def _own(self, node: int, group_owner: LocalGroupManager) -> bool:
         busy = super()._own(node, group_owner)
         if node in self.silent:
             return busy
         self._report(node, group_owner)
         for wanted in group_owner.replicas.step("g", self.now, self.incarnation(node), frozenset()):
             busy = True
-            if isinstance(wanted, ReplicaOrder):
+            if isinstance(wanted, ReplicaCommand):
                 self._obey_order(node, wanted)
             elif isinstance(wanted, CommitRequest) and all(map(self.holds, wanted.guards)):
                 self.commit(wanted.guards, wanted.writes)
@@ -102,7 +102,7 @@ class ReplicatedCluster(SmallCluster):
                 group_owner.replicas.on_outcome(wanted.purpose.resource, wanted, answered)
         return busy
 
-    def _report(self, node: int, group_owner: GroupOwner) -> None:
+    def _report(self, node: int, group_owner: LocalGroupManager) -> None:
         """Report the replica of a node. A primary runs where the resource is online."""
         state = self.replicas.get(node)
         if state is None:
@@ -124,7 +124,7 @@ class ReplicatedCluster(SmallCluster):
         self.replicas[node] = state
         group_owner.replicas.on_report("r", state)
 
-    def _obey_order(self, node: int, order: ReplicaOrder) -> None:
+    def _obey_order(self, node: int, order: ReplicaCommand) -> None:
         state = self.replicas.get(node, ReplicaState())
         match order.step:
             case OpenReplica():
@@ -525,7 +525,7 @@ def test_move_that_fails_goes_back_by_default(state: ResourceState, has_new_sett
 def test_move_goes_back_although_the_failed_primary_has_begun_a_new_generation() -> None:
     class FailsAfterPromotion(ReplicatedCluster):
         @override
-        def _obey_order(self, node: int, order: ReplicaOrder) -> None:
+        def _obey_order(self, node: int, order: ReplicaCommand) -> None:
             if self.owner != 3 or isinstance(order.step, SealReplica):  # nobody can follow it
                 super()._obey_order(node, order)
             if node == self.owner == 3 and self.view.assignments["g"].record.cause == "returned":
@@ -694,7 +694,7 @@ def test_forecast_says_that_a_failover_waits_for_a_member_that_is_far_behind(
     cluster = running()
     assert predicted_move(cluster) == (2, [])
     cluster.replicas[node] = replace(cluster.replicas[node], details=details)
-    cluster.now += REPORT_INTERVAL_S
+    cluster.now += POSITION_REPORT_INTERVAL_S
     cluster.run()
     assert predicted_move(cluster) == (3, [f"the failover waits until n2 has replayed its WAL ({words})"])
     refused = placement_violation(cluster.view, cluster.view.groups["g"].record, 2)
@@ -708,7 +708,7 @@ def test_replica_that_counts_again_reports_that_at_once() -> None:
     """After a whole copy, a disk learns its position a moment later. Until then, the status names no failover."""
     cluster = running()
     whole = cluster.replicas[2]
-    cluster.now += REPORT_INTERVAL_S
+    cluster.now += POSITION_REPORT_INTERVAL_S
     cluster.disconnect(2, position=(0,))
     assert not cluster.view.replicas["r"][2].record.has_reliable_position
     cluster.replicas[2] = whole
@@ -804,7 +804,7 @@ def test_forecast_says_that_the_group_waits_if_only_the_primary_has_every_change
 def test_explanation_says_why_the_first_data_cannot_be_created() -> None:
     class WithoutDirectory(ReplicatedCluster):
         @override
-        def _obey_order(self, node: int, order: ReplicaOrder) -> None:
+        def _obey_order(self, node: int, order: ReplicaCommand) -> None:
             self.replicas[node] = ReplicaState(
                 problem="no such folder" if isinstance(order.step, CreateInitialData) else ""
             )
@@ -984,7 +984,7 @@ def test_replica_whose_new_copy_is_lost_at_once_gets_another_one() -> None:
         for state in states:
             replicas.on_report("r", state)
         wanted = replicas.step("g", cluster.now, cluster.incarnation(3), frozenset())
-        return [type(one.step) for one in wanted if isinstance(one, ReplicaOrder)]
+        return [type(one.step) for one in wanted if isinstance(one, ReplicaCommand)]
 
     lost = replace(whole, complete=False, fits=False)
     assert [steps_after(lost), steps_after(lost), steps_after(whole, lost)] == [[RebuildReplica], [], [RebuildReplica]]

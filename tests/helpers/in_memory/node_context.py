@@ -18,7 +18,7 @@ from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.node.store_client import PrefixedStore
 from quorate.telemetry import Measurements
 
@@ -30,7 +30,7 @@ class SmallNode:
 
     def __init__(self, root: Path) -> None:
         replica = SavedCluster(cluster_id=CLUSTER.id, cluster=CLUSTER, nodes=(NodeSpec(node=1, name="n1"),))
-        self.decisions = DaemonDecisions(
+        self.decisions = DaemonStateMachine(
             Membership(1, timings_of(CLUSTER), boot_id="b", new_incarnation=lambda: "1.a", now=0.0),
             wall_s=lambda: 0.0,
             now=0.0,

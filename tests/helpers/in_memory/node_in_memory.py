@@ -44,11 +44,11 @@ from quorate.model.resources.node_check import NodeCheck, PreflightRequest, Pref
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, ResourceStatus, should_be_online
 from quorate.model.security.users import RoleName, UserCertificate
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.witness_log import SeenWitnessLog
-from quorate.node.keys.certificate_signer import CertificateSigner, issue_credentials, node_files
+from quorate.node.etcd.witness_log import WitnessLogPositionFile
+from quorate.node.keys.certificate_signer import CertificateSigner, build_pki_files, issue_credentials
 from quorate.node.keys.key_files import generate_keys, initial_keys
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.node.service.support_data import SupportData
+from quorate.node.service.support_data import SupportDataCollector
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.worker import Worker, WorkerName
 from quorate.schema.events import Event
@@ -98,10 +98,10 @@ class NodeInMemory:
     def __post_init__(self) -> None:
         self.store: MemoryClient = self.engine.client("faces")
         self._chance = itertools.count(1)
-        self.newest_witness_log = SeenWitnessLog(self.signer._file_paths.seen_witness_log).newest
+        self.newest_witness_log = WitnessLogPositionFile(self.signer._file_paths.seen_witness_log).newest
         self.workers: dict[WorkerName, Worker] = {name: MemoryWorker() for name in get_args(WorkerName)}
         self.plan_lock = asyncio.Lock()
-        self.support = SupportData(self.signer._file_paths, self.view, self.secret_keys, self.workers["logs"])
+        self.support = SupportDataCollector(self.signer._file_paths, self.view, self.secret_keys, self.workers["logs"])
         self.read_log, self.read_resource_log = self.support.read_log, self.support.read_resource_log
 
     @property
@@ -290,7 +290,7 @@ def make_pki(file_paths: FilePaths, node: int = 1) -> pki.CertificateAndKey:
     key = pki.generate_key()
     request = pki.create_csr(key, f"node{node}").decode()
     credentials = issue_credentials(initial_keys(generate_keys("test", 1)), request, node_spec(node))
-    pki.write_pem_files(file_paths.pki, node_files(credentials, key))
+    pki.write_pem_files(file_paths.pki, build_pki_files(credentials, key))
     return pki.load_ca(file_paths.pki, key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE)
 
 

@@ -95,8 +95,8 @@ class GivenContext(NodeContext):
         return self.urls[node] if self.urls is not None else super().member_url_of(node)
 
     @override
-    def own_member_url(self) -> str:
-        return self.urls.get(self.node, "") if self.urls is not None else super().own_member_url()
+    def local_member_url(self) -> str:
+        return self.urls.get(self.node, "") if self.urls is not None else super().local_member_url()
 
     @override
     def other_member_urls(self) -> dict[str, str]:

@@ -14,7 +14,7 @@ from pathlib import Path
 from real_nodes.real_processes import has_ended, wait_until
 
 from quorate.model.base import decode
-from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
+from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.runtime.own_programs import python_module
 from quorate.schema.objects import ClusterStatus
@@ -58,7 +58,7 @@ class Node:
         with self.sentinel_log.open("ab") as log:
             self.sentinel = subprocess.Popen(
                 (*self._prefix, *python_module("quorate.node.sentinel.sentinel")),
-                env={**os.environ, ROOT_VARIABLE: str(self.file_paths.root)},
+                env={**os.environ, ROOT_ENV_VAR: str(self.file_paths.root)},
                 stderr=log,
             )
         return self.sentinel
@@ -111,7 +111,7 @@ class Node:
 
     def processes(self) -> dict[int, str]:
         """Return every process that was started with this node's root, even if its parent has changed."""
-        mark = f"{ROOT_VARIABLE}={self.file_paths.root}".encode()
+        mark = f"{ROOT_ENV_VAR}={self.file_paths.root}".encode()
         found: dict[int, str] = {}
         for directory in Path("/proc").iterdir():
             with suppress(OSError):

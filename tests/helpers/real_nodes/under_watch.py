@@ -20,7 +20,7 @@ from quorate.lab import backends, failover_phases, outages
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, group_processes
-from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
+from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import Lease, LeaseReader
 
@@ -120,7 +120,7 @@ class Cluster:
     def lease(self, node: str) -> Lease:
         """Return the lease that the sentinel of a node has last told its resource hosts."""
         backend, machine = self.lab.backend, self.lab.machine(node)
-        root = backend.environment(machine).get(ROOT_VARIABLE)
+        root = backend.environment(machine).get(ROOT_ENV_VAR)
         root = root or f"/proc/{backend.execution_target(machine).first_process}/root"
         with contextlib.closing(LeaseReader(FilePaths(Path(root)).lease_page)) as page:
             return page.read()

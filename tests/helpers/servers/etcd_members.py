@@ -23,7 +23,7 @@ from servers.etcd_pki import client_context
 
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_argv, find_binary
 from quorate.model.base import replace
-from quorate.node.etcd.release_check import version_of
+from quorate.node.etcd.release_check import read_binary_version
 
 READY_S = 120.0
 QUIET_PORTS = (15_000, 32_000)
@@ -43,7 +43,7 @@ class EtcdMembers:
         tls: MemberTls | None = None,
     ) -> None:
         self._binary = find_binary(os.environ)
-        self._version = version_of(self._binary)
+        self._version = read_binary_version(self._binary)
         self._directory = directory
         self._durable = durable
         self._quota_bytes = quota_bytes

@@ -22,7 +22,7 @@ from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimit
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION
 from quorate.core.network.routes import RouteSelector
 from quorate.model.quorum.member_log import RaftLogPosition
-from quorate.node.sentinel.loop import Send, SentinelLoop
+from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
 from quorate.wire.heartbeat import Frame
 from simulator.channel import Channel, ToSentinel
 from simulator.checkers import Checker
@@ -240,7 +240,7 @@ class SimSentinel:
             return
         for output in loop.take_outputs():
             match output:
-                case Send(node=to, network=network, frame=frame):
+                case SendDatagram(node=to, network=network, frame=frame):
                     self._network.send(machine.number, to, network, frame)
                 case Report():
                     self._channel.report(output)

@@ -26,14 +26,14 @@ from quorate.core.network.paths import PathState
 from quorate.model.base import replace
 from quorate.model.records import CommitResult, StoreSnapshot
 from quorate.model.resources.workload import ResourceState
-from quorate.node.service.decisions.loop import IDLE_STEP_S, DaemonDecisions
+from quorate.node.service.decisions.loop import MAX_STEP_INTERVAL_S, DaemonStateMachine
 from quorate.node.service.decisions.outputs import (
     AssignmentDecided,
-    GroupSettled,
+    ConnectToHost,
+    GroupStateChanged,
     HostCommand,
-    NeedHost,
-    Prepare,
-    ReplicaOrder,
+    PrepareGroup,
+    ReplicaCommand,
     StoreRequest,
 )
 from simulator.channel import Channel
@@ -70,7 +70,7 @@ class SimService:
         new_incarnation: Callable[[], str],
         sentinel_runs: Callable[[], bool],
     ) -> None:
-        self.loop: DaemonDecisions | None = None
+        self.loop: DaemonStateMachine | None = None
         self.generation = 0
         self.watched_revision = 0
         self.cpu = Cpu(machine.timeline, 0.0)
@@ -230,9 +230,9 @@ class SimService:
                     self._host.send(group, command)
                 case RuleLogEntry(rule=rule, branch=branch):
                     self._timeline.counts[(rule, branch)] += 1
-                case ReplicaOrder():
+                case ReplicaCommand():
                     pass  # the simulated groups have no replicas: `simulator.replication` tests these rules
-                case Prepare() | NeedHost() | GroupSettled():
+                case PrepareGroup() | ConnectToHost() | GroupStateChanged():
                     pass
                 case AssignmentDecided(assignment=assignment):
                     self._timeline.trace(
@@ -246,7 +246,7 @@ class SimService:
     def _look(self) -> None:
         """Run a step if something has changed or is due, or if the last step was long ago."""
         loop, now = self.loop, self._machine.clock()
-        if loop is None or loop.needs_step(now) or now - self._stepped_at >= IDLE_STEP_S:
+        if loop is None or loop.needs_step(now) or now - self._stepped_at >= MAX_STEP_INTERVAL_S:
             self.step()
         else:
             self._wait()
@@ -382,6 +382,6 @@ class SimService:
         self.step()
 
 
-def _known_resources(loop: DaemonDecisions) -> frozenset[str]:
+def _known_resources(loop: DaemonStateMachine) -> frozenset[str]:
     """Return all resources, with those of a copy that has left the view. The real service asks its hosts for these."""
     return frozenset(loop.view.resources).union(*(run.resources for run in loop.runs.values()))

@@ -16,7 +16,7 @@ from quorate.model.base import decode
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.records import CommitResult, Guard, Put, StoreSnapshot, Write
 from quorate.model.resources.workload import GroupIntent
-from quorate.node.store_client import MAX_READ_ATTEMPTS, RESEND_AFTER
+from quorate.node.store_client import MAX_READ_ATTEMPTS, RESEND_AT_TIMEOUT_FRACTIONS
 from simulator.checkers import Checker
 from simulator.connections import Media
 from simulator.fault_effects import Troubles
@@ -156,7 +156,9 @@ class SimStore:
             self._timeline.counts[(8, "executed late")] += 1
             self._execute_late(guards, writes, surely=fate == "late")
             self._fail(node, timeout_s, made)
-        elif (wait_s := self._queue(node, [part * timeout_s for part in RESEND_AFTER if writes])) > timeout_s:
+        elif (
+            wait_s := self._queue(node, [part * timeout_s for part in RESEND_AT_TIMEOUT_FRACTIONS if writes])
+        ) > timeout_s:
             self._timeline.at(self._timeline.now + wait_s, execute_without_answer)
             self._fail(node, timeout_s, made)
         else:

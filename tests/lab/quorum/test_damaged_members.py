@@ -19,7 +19,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
 from quorate.node.etcd.member import archived_directories
-from quorate.node.etcd.member_age import BlockedMember, blocked_member_file, load_seen_logs
+from quorate.node.etcd.member_age import BlockedMember, blocked_member_file, load_log_positions
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
@@ -100,7 +100,7 @@ def test_quorum_is_forced_if_both_the_older_and_the_newer_member_are_kept_down(t
         seen = file_paths(lab, 2).seen_logs
         until(
             "node2 has seen more",
-            lambda: 1 in load_seen_logs(seen) and load_seen_logs(seen)[1].last_entry > last_entry(copy),
+            lambda: 1 in load_log_positions(seen) and load_log_positions(seen)[1].last_entry > last_entry(copy),
             TIMEOUT_S,
         )
         lab.power_off(1)

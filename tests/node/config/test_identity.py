@@ -15,7 +15,7 @@ from quorate.node.config.identity import (
     load_identity,
     load_saved_cluster,
     save_cluster,
-    write_file,
+    write_file_atomically,
 )
 from quorate.node.config.paths import FilePaths
 
@@ -106,9 +106,9 @@ def test_an_unchanged_replica_is_not_written_again(file_paths: FilePaths) -> Non
 
 def test_file_is_replaced_as_a_whole_and_only_its_owner_can_read_it(file_paths: FilePaths) -> None:
     path = file_paths.state / "deep" / "file"
-    write_file(path, b"old")
+    write_file_atomically(path, b"old")
     with path.open("rb") as reader:
-        write_file(path, b"new")
+        write_file_atomically(path, b"new")
         assert reader.read() == b"old"
     assert path.read_bytes() == b"new"
     assert path.stat().st_mode & 0o777 == 0o600

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from quorate.model.problems import Refused
-from quorate.node.config.settings import DESCRIPTIONS, Settings, check, load, render_settings
+from quorate.node.config.settings import SETTING_DESCRIPTIONS, Settings, check, load, render_settings
 
 KEYS = tuple(Settings.__struct_fields__)
 
@@ -123,7 +123,7 @@ def test_settings_that_cannot_be_read_are_refused(tmp_path: Path) -> None:
 
 
 def test_every_setting_has_a_description_for_the_written_file() -> None:
-    assert tuple(DESCRIPTIONS) == KEYS
+    assert tuple(SETTING_DESCRIPTIONS) == KEYS
 
 
 def test_written_file_without_chosen_values_gives_the_defaults() -> None:

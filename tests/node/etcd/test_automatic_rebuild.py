@@ -20,10 +20,10 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_age import MemberAge
+from quorate.node.etcd.member_age import RollbackGuard
 from quorate.node.etcd.member_health import MemberHealthTask
-from quorate.node.etcd.member_rebuild import MemberRebuild
-from quorate.node.etcd.port_check import PortCheck
+from quorate.node.etcd.member_rebuild import MemberRebuildTask
+from quorate.node.etcd.port_check import PortConflictDetector
 from quorate.wire.sentinel_channel import RunProcess
 
 SETTINGS = Settings(etcd="/bin/true")
@@ -31,7 +31,7 @@ PAIR = [NodeSpec(node=node, name=f"n{node}", fabric_address=f"127.0.0.{node}", c
 CRC = '{"level":"fatal","msg":"failed to read WAL, cannot be repaired","error":"walpb: crc mismatch"}\n'
 
 
-def member_of(context: GivenContext, age: MemberAge) -> LocalMember:
+def member_of(context: GivenContext, age: RollbackGuard) -> LocalMember:
     return LocalMember(context, lambda _: True, age.may_start, age.on_member_removed)
 
 
@@ -50,9 +50,9 @@ async def test_node_requests_a_new_member_for_an_older_disk_as_an_operator_would
             *((f"{keys.SPEC_NODE}{n}", replace(known.record, votes=1)) for n, known in world.view.nodes.items())
         )
         context = GivenContext(world.view, world.store, root=tmp_path, settings=SETTINGS)
-        age = MemberAge(context, no, listed)
+        age = RollbackGuard(context, no, listed)
         age.blocked_by = LogRollback(())
-        await MemberRebuild(context, age, world, member_of(context, age))._request_rebuild()
+        await MemberRebuildTask(context, age, world, member_of(context, age))._request_rebuild()
         await world.caught_up()
         assert world.view.node_intent(1).rebuild
 
@@ -90,11 +90,11 @@ def test_failure_that_new_files_would_not_fix_is_no_damage(line: str) -> None:
 
 async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_kept(tmp_path: Path) -> None:
     context, now = GivenContext(nodes=PAIR, root=tmp_path, settings=SETTINGS), [0.0]
-    age = MemberAge(context, no, listed)
+    age = RollbackGuard(context, no, listed)
     member, log = member_of(context, age), context.file_paths.log / "etcd.log"
     for directory in (member.data_dir, log.parent):
         directory.mkdir(parents=True)
-    health = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: now[0])
+    health = MemberHealthTask(context, age, PortConflictDetector(context), lambda: None, lambda: None, lambda: now[0])
     for exits in (1, 1, 2):
         log.write_text(exits * CRC)
         await health.check()
@@ -107,7 +107,7 @@ async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_ke
 
 
 def test_member_with_changes_that_the_database_lacks_waits_for_a_person(tmp_path: Path) -> None:
-    age = MemberAge(GivenContext(root=tmp_path), no, listed)
+    age = RollbackGuard(GivenContext(root=tmp_path), no, listed)
     age.blocked_by = LogAheadOfCluster(())
     age.mark_corrupt("panic")
     assert not age.needs_rebuild

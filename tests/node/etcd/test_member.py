@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import StorePosition, WatchEvent
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember, archive_directory, member_name
 from quorate.runtime.overriding import override
@@ -98,7 +98,7 @@ async def test_lost_data_directory_is_reported_and_no_new_database_is_started(
     keeper: Keeper, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """A single voting node looks like the first node of a new cluster. A new database would lose all data."""
-    write_file(keeper.keeper._file_paths.cluster_formed, b"test")
+    write_file_atomically(keeper.keeper._file_paths.cluster_formed, b"test")
     assert not keeper.start(spec(1))
     assert keeper.started == []
     assert "restore" in logged(capsys)[0]

@@ -14,7 +14,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.member_age import MemberAge
+from quorate.node.etcd.member_age import RollbackGuard
 from quorate.ports.store import StoreUnavailable
 from quorate.wire.sentinel_channel import EndProcess
 
@@ -26,7 +26,7 @@ def working(node: int) -> Heard:
     return Heard(peer, epoch=1, up=True, acting=False, silent=False, log=log, log_in_use=True, log_led=True)
 
 
-def member_age(directory: Path, answers: list[bool | None], nodes: int = 3, third_vote: int = 0) -> MemberAge:
+def member_age(directory: Path, answers: list[bool | None], nodes: int = 3, third_vote: int = 0) -> RollbackGuard:
     """Return the age check of a member. Each answer shows if the database lacks changes; None means no answer."""
     numbers = range(1, nodes + 1)
     context = GivenContext(nodes=[NodeSpec(node=node, name=f"n{node}", votes=1) for node in numbers], root=directory)
@@ -43,10 +43,10 @@ def member_age(directory: Path, answers: list[bool | None], nodes: int = 3, thir
     async def is_listed(member: str) -> bool:
         return member == "b1"
 
-    return MemberAge(context, is_ahead, is_listed)
+    return RollbackGuard(context, is_ahead, is_listed)
 
 
-def is_stopped(age: MemberAge) -> bool:
+def is_stopped(age: RollbackGuard) -> bool:
     """Return True if the sentinel was told to end the member's process."""
     assert isinstance(age._context, GivenContext)
     return EndProcess("etcd") in age._context.sent
@@ -132,7 +132,7 @@ async def test_slow_comparison_of_a_removed_member_neither_stops_nor_starts_the_
         age.on_member_removed()
         return ahead
 
-    age = MemberAge(previous._context, is_ahead, previous._is_listed)
+    age = RollbackGuard(previous._context, is_ahead, previous._is_listed)
     assert not await age.may_start()
     await age.check()
     assert not is_stopped(age)

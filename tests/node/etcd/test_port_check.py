@@ -13,7 +13,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.node.etcd.port_check import PortCheck
+from quorate.node.etcd.port_check import PortConflictDetector
 
 
 class Watched:
@@ -25,7 +25,7 @@ class Watched:
         own = NodeSpec(node=1, name="n1", fabric_address="127.0.0.1", votes=1, client_port=1, peer_port=self.port)
         self.context = GivenContext(nodes=(own,))
         self.context.processes = {"service": 1}
-        self.watch = PortCheck(self.context)
+        self.watch = PortConflictDetector(self.context)
 
     def change(self, **properties: Any) -> None:
         """Change the specification of the node."""

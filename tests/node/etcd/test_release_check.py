@@ -12,7 +12,7 @@ from user_folders import files_below
 
 from quorate.model.base import encode
 from quorate.model.quorum.etcd_versions import EtcdVersions
-from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
+from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd, check_version, parse_version
 from quorate.node.setup.create import SetupOptions, create_cluster
@@ -44,7 +44,7 @@ def test_command_refuses_an_etcd_that_damages_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str
 ) -> None:
     root = tmp_path / "machine"
-    monkeypatch.setenv(ROOT_VARIABLE, str(root))
+    monkeypatch.setenv(ROOT_ENV_VAR, str(root))
     if command == "node run":
         monkeypatch.setenv("QUORATE_ETCD", str(etcd_of("3.5.16", tmp_path)))
         create_cluster(
@@ -72,7 +72,7 @@ def test_no_user_can_change_the_files_of_a_node_or_its_etcd(tmp_path: Path) -> N
 
     def run(command: str) -> subprocess.CompletedProcess[str]:
         words = (*QUORATE, *command.split(), *COMMANDS[command])
-        environment = {**os.environ, ROOT_VARIABLE: str(root), "QUORATE_ETCD": str(program)}
+        environment = {**os.environ, ROOT_ENV_VAR: str(root), "QUORATE_ETCD": str(program)}
         return subprocess.run(words, env=environment, umask=0, check=False, capture_output=True, text=True, timeout=60)
 
     assert run("cluster create").returncode == 0
@@ -117,7 +117,7 @@ def test_untested_series_needs_a_setting_which_allows_no_release_that_damages_da
 
 def test_node_does_not_start_with_an_etcd_that_skips_a_series(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     paths = FilePaths(tmp_path / "machine")
-    monkeypatch.setenv(ROOT_VARIABLE, str(tmp_path / "machine"))
+    monkeypatch.setenv(ROOT_ENV_VAR, str(tmp_path / "machine"))
     monkeypatch.setenv("QUORATE_ETCD", str(etcd_of("3.6.14", tmp_path)))
     create_cluster(paths, SetupOptions(name="alpha", node_name="n1", networks={"a": "127.88.72.1/24"}, fabric=False))
     paths.etcd_versions.write_bytes(encode(EtcdVersions(data="3.4", members={"n1": "3.4.23"})))

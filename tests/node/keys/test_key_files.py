@@ -107,7 +107,10 @@ def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash
     request = pki.create_csr(key, "ann")
     issued: dict[pki.CertificateAndKey, bytes] = {}
     for earlier, later in itertools.pairwise(states(directory)):
-        before, after = list(key_files.key_files(earlier).items()), list(key_files.key_files(later).items())
+        before, after = (
+            list(key_files.key_file_contents(earlier).items()),
+            list(key_files.key_file_contents(later).items()),
+        )
         for count in range(len(after) + 1):
             write_files(directory, before, after[:count])
             signs = pki.load_ca(directory, key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE)
@@ -131,9 +134,9 @@ def test_interrupted_step_of_a_key_replacement_can_be_repeated(directory: Path) 
         (sent, refused, key_files.reject_old_keys),
     )
     for earlier, later, step in steps:
-        contents = list(key_files.key_files(later).items())
+        contents = list(key_files.key_file_contents(later).items())
         for count in range(len(contents)):
-            write_files(directory, key_files.key_files(earlier).items(), contents[:count])
+            write_files(directory, key_files.key_file_contents(earlier).items(), contents[:count])
             found = key_files.read_keys(directory)
             assert found.key_progress == earlier.key_progress, "the last file tells that the step is taken"
             assert step(found) == later

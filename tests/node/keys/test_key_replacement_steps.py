@@ -21,8 +21,8 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import EvictedNode, NodeSpec
 from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress, split_pem_bundle
 from quorate.node.keys import key_files
-from quorate.node.keys.certificate_renewal import CA_WARN_DAYS, CertificateRenewalTask
-from quorate.node.keys.key_replacement import FETCH_ANYWAY_EVERY, KeyReplacementTask
+from quorate.node.keys.certificate_renewal import CA_EXPIRY_WARNING_DAYS, CertificateRenewalTask
+from quorate.node.keys.key_replacement import CHECKS_PER_FALLBACK_FETCH, KeyRotationTask
 from quorate.node.setup.join import load_or_create_key
 from quorate.schema.cluster import KeysResponse
 
@@ -55,7 +55,7 @@ class Nodes:
             key_files.write_keys(directory, first, node_spec(node))
         self.parts = {node: self._part(node) for node in self.directories}
 
-    def _part(self, node: int) -> KeyReplacementTask:
+    def _part(self, node: int) -> KeyRotationTask:
         async def ask(spec: NodeSpec) -> KeysResponse | None:
             self.askers.add(node)
             if spec.node in self.off:
@@ -71,9 +71,7 @@ class Nodes:
                 raise Crash
 
         self.contexts[node].is_coordinator = node == 1
-        return KeyReplacementTask(
-            self.contexts[node], ask, changed, lambda record: self.evicted_nodes.append(record.node)
-        )
+        return KeyRotationTask(self.contexts[node], ask, changed, lambda record: self.evicted_nodes.append(record.node))
 
     async def run(self) -> None:
         """Let the nodes that are up take their steps until the replacement is complete."""
@@ -81,7 +79,7 @@ class Nodes:
             for node, part in self.parts.items():
                 if node not in self.off:
                     try:
-                        await part.check(silent=False)
+                        await part.check(store_unresponsive=False)
                     except Crash:
                         self.parts = {**self.parts, node: self._part(node)}
                     await self.world.put((keys.HISTORY_PRUNE_POINT, FIRST))  # so the replica gets all writes
@@ -126,7 +124,7 @@ async def test_a_node_that_was_off_gets_the_present_keys_from_the_others(nodes: 
     await nodes.run()
     assert nodes.key_progress(3) == FIRST
     nodes.off = set()
-    await nodes.parts[3].check(silent=True)
+    await nodes.parts[3].check(store_unresponsive=True)
     assert key_files.read_keys(nodes.directories[3]) == key_files.read_keys(nodes.directories[1])
     assert nodes.restarts[-1] == 3
 
@@ -147,7 +145,7 @@ async def test_node_keeps_its_keys_if_the_database_is_silent_during_a_replacemen
     held = key_files.read_keys(nodes.directories[1])
     accepted = key_files.accept_new_keys(held, key_files.generate_keys("test", 2))
     key_files.write_keys(nodes.directories[1], accepted, node_spec(1))
-    await nodes.parts[2].check(silent=True)
+    await nodes.parts[2].check(store_unresponsive=True)
     assert nodes.key_progress(2) == FIRST
 
 
@@ -159,7 +157,7 @@ async def test_node_takes_no_keys_if_those_of_the_other_nodes_do_not_fit_togethe
         own = key_files.initial_keys(key_files.generate_keys("test", node))
         later = replace(own, key_progress=KeyRotationProgress(number=5, step="refuse"))
         key_files.write_keys(nodes.directories[node], later, node_spec(node))
-    await nodes.parts[3].check(silent=True)
+    await nodes.parts[3].check(store_unresponsive=True)
     assert nodes.key_progress(3) == FIRST
     assert "do not match" in logged(capsys)[-1]
 
@@ -191,10 +189,10 @@ async def test_node_that_hears_most_others_seldom_asks_for_keys_while_the_databa
         nodes.contexts[node].heard_nodes = [
             Heard(Peer(peer, "a"), 1, up=True, acting=False, silent=False) for peer in peers
         ]
-        await nodes.parts[node].check(silent=True)
+        await nodes.parts[node].check(store_unresponsive=True)
     assert nodes.askers == {2}
-    for _ in range(FETCH_ANYWAY_EVERY):
-        await nodes.parts[1].check(silent=True)
+    for _ in range(CHECKS_PER_FALLBACK_FETCH):
+        await nodes.parts[1].check(store_unresponsive=True)
     assert nodes.askers == {1, 2}, "all nodes that it hears may have missed a replacement"
 
 
@@ -207,17 +205,17 @@ async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> 
     honest = key_files.read_keys(nodes.directories[1])
     old = key_files.read_keys(nodes.directories[3])
     forged = replace(honest, key_progress=KeyRotationProgress(number=99, step="refuse"), node_ca_key=old.node_ca_key)
-    for name, content in key_files.key_files(forged).items():
+    for name, content in key_files.key_file_contents(forged).items():
         (nodes.directories[2] / name).write_bytes(content)
     nodes.off = set()
-    await nodes.parts[3].check(silent=True)
+    await nodes.parts[3].check(store_unresponsive=True)
     assert key_files.read_keys(nodes.directories[3]) == honest
 
 
 async def test_replacement_that_only_the_database_calls_complete_begins_again(nodes: Nodes) -> None:
     """An evicted machine can write to the database until all nodes refuse its keys."""
     await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done")))
-    await nodes.parts[1].check(silent=False)
+    await nodes.parts[1].check(store_unresponsive=False)
     await nodes.world.put((keys.HISTORY_PRUNE_POINT, FIRST))
     await nodes.run()
     assert [nodes.key_progress(node) for node in (1, 2, 3)] == [KeyRotationProgress(number=3, step="refuse")] * 3
@@ -225,10 +223,10 @@ async def test_replacement_that_only_the_database_calls_complete_begins_again(no
 
 async def test_node_accepts_its_eviction_only_if_most_other_nodes_report_it(nodes: Nodes) -> None:
     nodes.evicted, nodes.off = {3}, {2}
-    await nodes.parts[3].check(silent=True)
+    await nodes.parts[3].check(store_unresponsive=True)
     assert nodes.evicted_nodes == []
     nodes.off = set()
-    await nodes.parts[3].check(silent=True)
+    await nodes.parts[3].check(store_unresponsive=True)
     assert nodes.evicted_nodes == [3]
 
 
@@ -237,7 +235,7 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
 ) -> None:
     async with faces_world(tmp_path / "world") as world:
         with monkeypatch.context() as constants:
-            constants.setattr(pki, "CA_VALIDITY_DAYS", CA_WARN_DAYS)
+            constants.setattr(pki, "CA_VALIDITY_DAYS", CA_EXPIRY_WARNING_DAYS)
             nodes = Nodes(world, tmp_path)
         certificate = CertificateRenewalTask(nodes.contexts[1], lambda: None)
         await certificate.check()

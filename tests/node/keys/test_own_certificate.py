@@ -25,9 +25,9 @@ from quorate.node.config.identity import load_identity, load_saved_cluster, save
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import (
     CertificateRenewalTask,
-    clock_problem,
+    check_certificate_not_before,
 )
-from quorate.node.keys.node_certificate import RENEW_DAYS, renewal_reason
+from quorate.node.keys.node_certificate import RENEW_BEFORE_EXPIRY_DAYS, renewal_reason
 from quorate.node.keys.own_certificate import renew_certificate
 from quorate.node.setup.create import SetupOptions, create_cluster
 
@@ -62,15 +62,15 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
 def test_certificate_is_renewed_before_it_expires(file_paths: FilePaths) -> None:
     certificate = file_paths.pki / key_names.NODE_CERT_FILE
     last = parse_certificate(ssl.PEM_cert_to_DER_cert(certificate.read_text())).expires_at
-    assert not renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=RENEW_DAYS + 1))
+    assert not renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=RENEW_BEFORE_EXPIRY_DAYS + 1))
     assert renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=10)) == "it expires in 10 days"
     assert renewal_reason(certificate, ["10.77.1.1"], last + dt.timedelta(days=10)) == "it has expired"
 
 
 def test_clock_that_shows_a_time_before_the_certificate_is_named(file_paths: FilePaths) -> None:
     certificate = file_paths.pki / key_names.NODE_CERT_FILE
-    assert clock_problem(certificate, "node1", dt.datetime.now(dt.UTC)) is None
-    problem = clock_problem(certificate, "node1", dt.datetime(2000, 1, 1, tzinfo=dt.UTC))
+    assert check_certificate_not_before(certificate, "node1", dt.datetime.now(dt.UTC)) is None
+    problem = check_certificate_not_before(certificate, "node1", dt.datetime(2000, 1, 1, tzinfo=dt.UTC))
     assert problem is not None
     assert problem.what.startswith("the clock of node1 shows 2000-01-01T00:00:00Z, but its certificate is valid only")
 

@@ -9,7 +9,7 @@ from in_memory.node_context import SmallNode
 
 from quorate.adapters.etcd.messages import Member
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.node.quorum.light_temporary_member import LightTemporaryMember
+from quorate.node.quorum.light_temporary_member import TemporaryMemberRunner
 from quorate.node.quorum.light_witness import LightWitnessTask
 
 OTHER = NodeSpec(node=2, name="n2", fabric_address="127.0.0.2")
@@ -42,7 +42,7 @@ async def test_an_error_at_the_start_does_not_count_as_a_running_member(
     """It was waited for as if it ran, for a minute in which the database had no leader."""
     lists(monkeypatch, *(Member(id=n, name=f"n{n}", peerURLs=(f"https://127.0.0.{n}:1",)) for n in (1, 2)))
     node = SmallNode(tmp_path)
-    temporary_member = LightTemporaryMember(node.context)
+    temporary_member = TemporaryMemberRunner(node.context)
     with pytest.raises(FileNotFoundError):  # there is no authority that could sign its certificate
         await temporary_member.start(OTHER)
     assert temporary_member.replaced_node is None

@@ -109,7 +109,7 @@ async def test_node_whose_member_does_not_end_stops_saying_that_it_controls_the_
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """On NFS, a killed member can hang. The cluster then looked for it here, although another node ran the next one."""
-    monkeypatch.setattr(storage_process, "MEMBER_TIMEOUT_S", 3600.0)
+    monkeypatch.setattr(storage_process, "MEMBER_STOP_TIMEOUT_S", 3600.0)
     directory, file_paths = await used_storage(tmp_path)
     (directory / "member/a1").mkdir()
     os.mkfifo(pipe := tmp_path / "pipe")

@@ -12,15 +12,15 @@ from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbe
 from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.hand_over import (
-    BadHandOver,
-    HandOver,
+    HandOverState,
+    InvalidHandOverState,
     ShutdownState,
     read,
     remap_descriptors,
     write,
 )
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
-from quorate.node.sentinel.loop import Send, SentinelLoop
+from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
 from quorate.node.sentinel.processes import ChildState
 from quorate.wire.heartbeat import Frame
 from quorate.wire.sentinel_channel import Pace, Peers
@@ -60,10 +60,10 @@ def loop() -> SentinelLoop:
     return made
 
 
-def state_of(loop: SentinelLoop) -> HandOver:
+def state_of(loop: SentinelLoop) -> HandOverState:
     state = loop.state()
     assert state is not None
-    return HandOver(
+    return HandOverState(
         loop=state,
         messages=(
             Peers({1: {"a": "10.0.0.1"}, 2: {"a": "10.0.0.2"}}, {1: "", 2: ""}),
@@ -91,7 +91,7 @@ def test_damaged_or_foreign_state_is_refused(loop: SentinelLoop, tmp_path: Path)
     path = tmp_path / "state"
     write(path, state_of(loop), KEY)
     content = path.read_text()
-    with pytest.raises(BadHandOver):
+    with pytest.raises(InvalidHandOverState):
         read(path, b"x" * 32)
     for wrong in (
         "",
@@ -101,7 +101,7 @@ def test_damaged_or_foreign_state_is_refused(loop: SentinelLoop, tmp_path: Path)
         content.replace("Order", "Pace"),
     ):
         path.write_text(wrong)
-        with pytest.raises(BadHandOver):
+        with pytest.raises(InvalidHandOverState):
             read(path, KEY)
 
 
@@ -121,7 +121,7 @@ def test_loop_continues_its_lease_its_session_and_its_knowledge_of_the_peers(loo
     assert following.lease.acting(100.3)
     assert [peer.node for peer in following.links.heard(100.3)] == [2]
     following.tick(100.4)
-    (sent,) = (one for one in following.take_outputs() if isinstance(one, Send))
+    (sent,) = (one for one in following.take_outputs() if isinstance(one, SendDatagram))
     before = new_loop(7)
     before.tick(100.4)
     assert (sent.frame.envelope.session, sent.frame.envelope.to_session) == (7, 9)

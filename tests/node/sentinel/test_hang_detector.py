@@ -4,7 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.node.sentinel.hang_detector import MAX_CPU_WAIT_S, SILENT_FRACTION, START_TIMEOUT_S, HangDetector
+from quorate.node.sentinel.hang_detector import (
+    CPU_WAIT_CHECK_FRACTION,
+    DAEMON_START_TIMEOUT_S,
+    MAX_CPU_WAIT_S,
+    HangDetector,
+)
 
 
 @pytest.fixture
@@ -16,9 +21,9 @@ def watch() -> HangDetector:
 
 def test_service_without_any_progress_hangs_after_the_start_limit(watch: HangDetector) -> None:
     watch.record_cpu_wait(0.0, 10.5)
-    assert watch.deadline() == 10.0 + START_TIMEOUT_S
-    assert watch.detect_hang(10.0 + START_TIMEOUT_S - 0.1) is None
-    assert watch.detect_hang(10.0 + START_TIMEOUT_S) == START_TIMEOUT_S
+    assert watch.deadline() == 10.0 + DAEMON_START_TIMEOUT_S
+    assert watch.detect_hang(10.0 + DAEMON_START_TIMEOUT_S - 0.1) is None
+    assert watch.detect_hang(10.0 + DAEMON_START_TIMEOUT_S) == DAEMON_START_TIMEOUT_S
 
 
 def test_hang_limit_applies_after_the_first_progress_of_the_service(watch: HangDetector) -> None:
@@ -36,7 +41,7 @@ def test_hang_is_reported_once_for_each_service_process(watch: HangDetector) -> 
     assert watch.detect_hang(14.0) is None
     assert watch.deadline() is None
     watch.on_start(15.0)
-    assert watch.detect_hang(15.0 + START_TIMEOUT_S) is not None
+    assert watch.detect_hang(15.0 + DAEMON_START_TIMEOUT_S) is not None
 
 
 def test_service_that_has_ended_does_not_count_as_hanging(watch: HangDetector) -> None:
@@ -55,9 +60,9 @@ def test_silence_is_measured_again_from_the_start_after_the_sentinel_was_frozen(
 
 def test_cpu_wait_is_measured_only_for_a_silent_service(watch: HangDetector) -> None:
     watch.on_progress(11.0)
-    assert watch.deadline() == 11.0 + SILENT_FRACTION
-    assert not watch.needs_cpu_wait(11.0 + SILENT_FRACTION / 2)
-    assert watch.needs_cpu_wait(11.0 + SILENT_FRACTION)
+    assert watch.deadline() == 11.0 + CPU_WAIT_CHECK_FRACTION
+    assert not watch.needs_cpu_wait(11.0 + CPU_WAIT_CHECK_FRACTION / 2)
+    assert watch.needs_cpu_wait(11.0 + CPU_WAIT_CHECK_FRACTION)
     watch.on_progress(11.5)
     assert not watch.needs_cpu_wait(11.6)
     watch.stop_watching()

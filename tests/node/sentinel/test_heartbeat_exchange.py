@@ -10,7 +10,7 @@ import pytest
 
 from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Report
 from quorate.core.authority.timings import PROFILES, Timings
-from quorate.node.sentinel.loop import Send, SentinelLoop
+from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
 from quorate.wire.heartbeat import Frame, decode_frame, encode_frame
 
 KEY = b"k" * 32
@@ -26,7 +26,7 @@ class Exchange:
     timings: Timings
     carries: Callable[[Frame, int, float], Frame | None] = lambda frame, to, now: frame
     """Returns the frame that reaches a node; None if the datagram is lost on the way."""
-    loses: Callable[[int, Send], bool] = lambda sender, output: False
+    loses: Callable[[int, SendDatagram], bool] = lambda sender, output: False
     now: float = 100.0
     loops: dict[int, SentinelLoop] = field(default_factory=dict)
     sent: list[tuple[float, int, Frame]] = field(default_factory=list)
@@ -72,7 +72,7 @@ class Exchange:
                 for output in loop.take_outputs():
                     if isinstance(output, Report):
                         self.reports.append((node, output))
-                    if isinstance(output, Send):
+                    if isinstance(output, SendDatagram):
                         self.sent.append((self.now, node, output.frame))
                         frame = self.carries(output.frame, output.node, self.now)
                         if frame is not None and not self.loses(node, output):

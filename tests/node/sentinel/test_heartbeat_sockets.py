@@ -12,7 +12,7 @@ from real_nodes.real_processes import close_sockets, turn_until
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
-from quorate.node.sentinel.heartbeat_sockets import DATAGRAMS_PER_STEP, LOOPBACK_MTU, HeartbeatSockets
+from quorate.node.sentinel.heartbeat_sockets import LOOPBACK_MTU, MAX_DATAGRAMS_PER_READ, HeartbeatSockets
 from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, Frame, decode_frame, encode_frame
 from quorate.wire.probe_permit import RANDOM_BYTES, REPLY_BYTES, create_permit
 
@@ -170,11 +170,11 @@ def test_address_that_was_in_use_is_tried_again_when_the_peers_are_set_again(
 def test_one_step_reads_a_limited_number_of_datagrams(selector: selectors.BaseSelector, port: int) -> None:
     """So the run loop still checks its timers if very many datagrams arrive."""
     one, two = Node(1, port, selector), Node(2, port, selector)
-    for serial in range(1, DATAGRAMS_PER_STEP + 100):
+    for serial in range(1, MAX_DATAGRAMS_PER_READ + 100):
         one.sockets.send(2, "b", beat(1, serial))
     for key, _ in selector.select(60.0):
         key.data()
-    assert 0 < len(two.received) <= DATAGRAMS_PER_STEP
+    assert 0 < len(two.received) <= MAX_DATAGRAMS_PER_READ
 
 
 def test_missing_address_is_logged_once_and_used_when_it_is_available(

@@ -13,7 +13,7 @@ import pytest
 from real_nodes.real_processes import SLEEPS, TIMEOUT_S, forked, has_ended, wait_until
 
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.node.sentinel.handles import HandleRegistry, in_termination_order, terminate_handle
+from quorate.node.sentinel.handles import HandleRegistry, sort_for_termination, terminate_handle
 from quorate.wire.handles import AddressHandle, FileSystemHandle, ProcessHandle
 
 ADDRESS = AddressHandle(3, "192.0.2.7", 24)
@@ -29,7 +29,7 @@ def wait_until_ended(handle: int) -> None:
 
 def test_programs_are_ended_before_the_file_systems_to_which_they_write() -> None:
     disk = FileSystemHandle("/dev/sdb", 2064)
-    assert in_termination_order([disk, PROCESS, ADDRESS]) == [PROCESS, ADDRESS, disk]
+    assert sort_for_termination([disk, PROCESS, ADDRESS]) == [PROCESS, ADDRESS, disk]
 
 
 # ---------------------------------------------------------------- the list

@@ -15,8 +15,8 @@ from real_nodes.real_processes import SLEEPS, close_sockets, forked, has_ended, 
 
 from quorate.adapters.process.proc import process_state, start_time_ticks
 from quorate.node.sentinel.handles import HandleRegistry
-from quorate.node.sentinel.handles_server import HandlesServer, LeftoversRemain
-from quorate.node.sentinel.processes import HOST_PREFIX, Child, Children
+from quorate.node.sentinel.handles_server import HandlesServer, OrphanCleanupError
+from quorate.node.sentinel.processes import HOST_PROCESS_PREFIX, ChildProcess, ChildProcessTable
 from quorate.wire.handles import Answer, LineSplitter, OtherHandle, ProcessHandle, Register, Release, encode
 
 BOOT = "boot-1"
@@ -34,17 +34,17 @@ class ServerUnderTest:
             HandleRegistry(directory / "holdings", BOOT), self.selector, self._held, self.confirmed.append
         )
         self.server.handles.begin_incarnation("1.a")
-        self.children = Children(directory / "log", self._started, lambda child, status: None)
+        self.children = ChildProcessTable(directory / "log", self._started, lambda child, status: None)
         self.stack = ExitStack()
         self.connection: socket.socket | None = None
 
     def _held(self) -> bool:
         return self.lease_held
 
-    def _started(self, child: Child) -> None:
+    def _started(self, child: ChildProcess) -> None:
         self.selector.register(child.pidfd, selectors.EVENT_READ, lambda: self._reap(child))
 
-    def _reap(self, child: Child) -> None:
+    def _reap(self, child: ChildProcess) -> None:
         self.selector.unregister(child.pidfd)
         self.children.reap(child.name, 0.0)
 
@@ -141,10 +141,10 @@ def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource
     turn_until(server.selector, lambda: server.server.is_clear_of("shared"))
     assert list(server.server.handles.held) == [changes]
     server.server.terminate_all("1.a", server.children)
-    with pytest.raises(LeftoversRemain, match="OtherHandle"):
+    with pytest.raises(OrphanCleanupError, match="OtherHandle"):
         HandlesServer(
             HandleRegistry(server.directory / "holdings", BOOT), server.selector, bool, print
-        ).terminate_leftovers()
+        ).terminate_orphans()
     assert server.confirmed == []
 
 
@@ -187,7 +187,7 @@ def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(serv
     handles = [server.process() for _ in range(3)]
     for held in handles:
         server.server.handles.add(held, "shared")
-    server.children.keep_running(f"{HOST_PREFIX}shared", SLEEPS, 0.0)
+    server.children.keep_running(f"{HOST_PROCESS_PREFIX}shared", SLEEPS, 0.0)
     server.children.keep_running("service", SLEEPS, 0.0)
     host, service = server.children.running().values()
     server.server.terminate_all("1.a", server.children)
@@ -195,14 +195,14 @@ def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(serv
     turn_until(server.selector, lambda: bool(server.confirmed))
     assert server.confirmed == ["1.a"]
     assert all(has_ended(handle.pid) for handle in handles)
-    assert has_ended(host) or server.children.running().get(f"{HOST_PREFIX}shared") != host
+    assert has_ended(host) or server.children.running().get(f"{HOST_PROCESS_PREFIX}shared") != host
     assert not has_ended(service)
     assert server.server.handles.held == {}
 
 
 def test_exit_status_of_a_resource_host_can_be_read_after_the_end_of_all_holdings(server: ServerUnderTest) -> None:
     """Otherwise the sentinel crashes, because it is the parent of the resource host and reads the exit status later."""
-    name = f"{HOST_PREFIX}shared"
+    name = f"{HOST_PROCESS_PREFIX}shared"
     server.children.keep_running(name, SLEEPS, 0.0)
     server.selector.unregister(server.children.table[name].pidfd)
     server.server.terminate_all("1.a", server.children)
@@ -287,7 +287,7 @@ def restarted(directory: Path, boot: str = BOOT) -> HandlesServer:
 def test_holdings_of_a_previous_sentinel_are_ended_and_their_end_is_confirmed(server: ServerUnderTest) -> None:
     handle = server.process()
     server.server.handles.add(handle, "shared")
-    assert restarted(server.directory).terminate_leftovers() == "1.a"
+    assert restarted(server.directory).terminate_orphans() == "1.a"
     assert has_ended(handle.pid)
     assert HandleRegistry(server.directory / "holdings", BOOT).held == {}
 
@@ -295,14 +295,14 @@ def test_holdings_of_a_previous_sentinel_are_ended_and_their_end_is_confirmed(se
 def test_after_a_reboot_no_process_is_killed_and_no_end_is_confirmed(server: ServerUnderTest) -> None:
     handle = server.process()
     server.server.handles.add(handle, "shared")
-    assert restarted(server.directory, "boot-2").terminate_leftovers() == ""
+    assert restarted(server.directory, "boot-2").terminate_orphans() == ""
     assert not has_ended(handle.pid)
 
 
 def test_process_with_a_reused_pid_is_not_killed_at_the_start(server: ServerUnderTest) -> None:
     handle = server.process()
     server.server.handles.add(ProcessHandle(handle.pid, handle.start_time_ticks + 1), "shared")
-    assert restarted(server.directory).terminate_leftovers() == "1.a"
+    assert restarted(server.directory).terminate_orphans() == "1.a"
     assert not has_ended(handle.pid)
 
 
@@ -310,7 +310,7 @@ def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: Server
     server.server.handles.add(server.process(), "shared")
     path = server.directory / "holdings"
     path.write_bytes(path.read_bytes()[:-9])
-    assert restarted(server.directory).terminate_leftovers() == ""
+    assert restarted(server.directory).terminate_orphans() == ""
 
 
 @pytest.mark.needs("pid-namespaces")
@@ -318,6 +318,6 @@ def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: Server
 def test_start_fails_if_a_process_of_a_previous_sentinel_does_not_end(server: ServerUnderTest) -> None:
     with hanging_process() as (pid, _):
         server.server.handles.add(ProcessHandle(pid, start_time_ticks(pid)), "shared")
-        with pytest.raises(LeftoversRemain, match=str(pid)):
-            restarted(server.directory).terminate_leftovers()
+        with pytest.raises(OrphanCleanupError, match=str(pid)):
+            restarted(server.directory).terminate_orphans()
         assert len(HandleRegistry(server.directory / "holdings", BOOT).held) == 1

@@ -16,7 +16,7 @@ import pytest
 from real_nodes.one_node import Node
 
 from quorate.adapters.process.capabilities import ETCD_DROPPED_CAPABILITIES, UNNEEDED_CAPABILITIES
-from quorate.node.config.paths import ROOT_VARIABLE
+from quorate.node.config.paths import ROOT_ENV_VAR
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
@@ -44,7 +44,7 @@ def node() -> Iterator[Node]:
     """Start one node, and wait until it is up."""
     directory = Path(tempfile.mkdtemp(prefix="q"))
     with pytest.MonkeyPatch.context() as environment:
-        environment.setenv(ROOT_VARIABLE, str(directory))
+        environment.setenv(ROOT_ENV_VAR, str(directory))
         made = Node(directory, address="127.88.72.1", prefix=LIKE_SYSTEMD)
         try:
             made.form()

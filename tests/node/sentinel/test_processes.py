@@ -15,13 +15,13 @@ from real_nodes.real_processes import SLEEPS, has_ended, turn_until, wait_until
 
 from quorate.adapters.process.proc import process_state
 from quorate.node.sentinel.processes import (
-    HANG_LIMIT_S,
+    BACKOFF_RESET_AFTER_S,
+    BLOCKED_START_POLL_INTERVAL_S,
+    HANG_TIMEOUT_S,
     MAX_BACKOFF_S,
     MIN_BACKOFF_S,
-    START_DELAY_S,
-    STEADY_S,
-    Child,
-    Children,
+    ChildProcess,
+    ChildProcessTable,
 )
 
 ENDS = (sys.executable, "-c", "pass")
@@ -32,16 +32,18 @@ class Family:
 
     def __init__(self, log: Path) -> None:
         self.selector = selectors.DefaultSelector()
-        self.children = Children(log, self._started, lambda child, status: self.ended.append((child.name, status)))
+        self.children = ChildProcessTable(
+            log, self._started, lambda child, status: self.ended.append((child.name, status))
+        )
         self.ended: list[tuple[str, int]] = []
         self.started: list[int] = []
         self.now = 100.0
 
-    def _started(self, child: Child) -> None:
+    def _started(self, child: ChildProcess) -> None:
         self.started.append(child.pid)
         self.selector.register(child.pidfd, selectors.EVENT_READ, lambda: self._reap(child))
 
-    def _reap(self, child: Child) -> None:
+    def _reap(self, child: ChildProcess) -> None:
         self.selector.unregister(child.pidfd)
         self.children.reap(child.name, self.now)
 
@@ -120,7 +122,7 @@ def test_child_process_that_ran_long_enough_is_restarted_at_once_again(family: F
         family.children.start_due(due)
     family.children.table["weak"].argv = SLEEPS
     family.children.start_due(family.now)
-    family.now += STEADY_S
+    family.now += BACKOFF_RESET_AFTER_S
     family.children.kill("weak")
     family.wait_ended(5)
     assert family.children.deadline() == family.now
@@ -231,14 +233,16 @@ def test_child_process_that_may_not_start_yet_is_started_later(tmp_path: Path) -
     """Example: a resource host, while processes of the host before it are still ending."""
     allowed: list[str] = []
     started: list[str] = []
-    children = Children(tmp_path, lambda child: started.append(child.name), lambda *_: None, lambda n: n in allowed)
+    children = ChildProcessTable(
+        tmp_path, lambda child: started.append(child.name), lambda *_: None, lambda n: n in allowed
+    )
     children.keep_running("host-shared", SLEEPS, 100.0)
     children.keep_running("service", SLEEPS, 100.0)
-    assert children.deadline() == 100.0 + START_DELAY_S
-    children.start_due(100.0 + START_DELAY_S)
+    assert children.deadline() == 100.0 + BLOCKED_START_POLL_INTERVAL_S
+    children.start_due(100.0 + BLOCKED_START_POLL_INTERVAL_S)
     assert started == []
     allowed.append("host-shared")
-    children.start_due(100.0 + 3 * START_DELAY_S)
+    children.start_due(100.0 + 3 * BLOCKED_START_POLL_INTERVAL_S)
     assert started == ["host-shared"]
     (child,) = [one for one in children.table.values() if one.pid]
     os.kill(child.pid, signal.SIGKILL)
@@ -249,17 +253,17 @@ def test_child_process_that_is_suspended_for_too_long_is_reported(family: Family
     family.keep("host-shared", SLEEPS)
     family.keep("service", SLEEPS)
     pid = family.children.running()["host-shared"]
-    assert family.children.hanging(100.0) == []
+    assert family.children.find_hung(100.0) == []
     os.kill(pid, signal.SIGSTOP)
     wait_until(lambda: process_state(pid) == "T")
-    assert family.children.hanging(101.0) == []
-    assert family.children.hanging(101.0 + HANG_LIMIT_S) == ["host-shared"]
+    assert family.children.find_hung(101.0) == []
+    assert family.children.find_hung(101.0 + HANG_TIMEOUT_S) == ["host-shared"]
     os.kill(pid, signal.SIGCONT)
     wait_until(lambda: process_state(pid) != "T")
-    assert family.children.hanging(200.0) == []
+    assert family.children.find_hung(200.0) == []
     os.kill(pid, signal.SIGSTOP)
     wait_until(lambda: process_state(pid) == "T")
-    assert family.children.hanging(300.0) == [], "counted anew"
+    assert family.children.find_hung(300.0) == [], "counted anew"
 
 
 def test_child_process_that_does_not_end_on_request_is_reported(family: Family, tmp_path: Path) -> None:
@@ -267,7 +271,7 @@ def test_child_process_that_does_not_end_on_request_is_reported(family: Family, 
     family.keep("host-own-1", ("/bin/sh", "-c", "trap '' TERM; echo deaf; exec sleep 86400"))
     log = tmp_path / "log/host-own-1.log"
     wait_until(lambda: log.exists() and bool(log.read_text()))
-    assert family.children.hanging(100.0) == []
+    assert family.children.find_hung(100.0) == []
     family.children.stop("host-own-1")
-    assert family.children.hanging(101.0) == []
-    assert family.children.hanging(101.0 + HANG_LIMIT_S) == ["host-own-1"]
+    assert family.children.find_hung(101.0) == []
+    assert family.children.find_hung(101.0 + HANG_TIMEOUT_S) == ["host-own-1"]

@@ -8,7 +8,7 @@ from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Order, Peer
 from quorate.core.authority.timings import DEFAULT_TIMINGS, HeartbeatTiming, effective_timings
 from quorate.core.network.sessions import Envelope
-from quorate.node.sentinel.loop import TIMINGS_CHANGE_DELAY_S, Send, SentinelLoop
+from quorate.node.sentinel.loop import TIMINGS_CHANGE_DELAY_S, SendDatagram, SentinelLoop
 from quorate.wire.heartbeat import Frame
 
 OTHER = Peer(2, "2.x")
@@ -80,7 +80,7 @@ def test_each_peer_gets_heartbeats_at_its_own_interval_without_gaps() -> None:
     while now < 4.4:
         loop.tick(now)
         for output in loop.take_outputs():
-            if isinstance(output, Send) and not output.frame.large and output.network == "a":
+            if isinstance(output, SendDatagram) and not output.frame.large and output.network == "a":
                 sent[output.node].append((now, serial_of(output.frame)))
         now = max(now + 1e-6, loop.deadline())
     assert [at for at, _ in sent[2]] == pytest.approx([0.1 * n for n in range(len(sent[2]))], abs=0.001)

@@ -16,9 +16,9 @@ from quorate.model.base import encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put
-from quorate.node.service.forced_elsewhere import abandon_replaced_store, replaced_node_problems
+from quorate.node.service.forced_elsewhere import abandon_replaced_store, split_brain_problems
 from quorate.node.service.peers import PeerEndpoints
-from quorate.node.service.watcher import SCHEMA, Watcher
+from quorate.node.service.watcher import SCHEMA_VERSION_RECORD, Watcher
 from quorate.ports.store import StoreUnavailable
 from quorate.wire.sentinel_channel import EndProcess
 
@@ -61,7 +61,7 @@ async def test_replaced_database_is_not_read(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
     node.context.saved_cluster = replace(node.context.saved_cluster, epoch=LATER)
     coordinator = Put(keys.COORDINATOR, encode(CoordinatorRecord(node=2, epoch=7)))
-    await node.context.store.commit([], [Put(keys.SCHEMA, SCHEMA), coordinator])
+    await node.context.store.commit([], [Put(keys.SCHEMA, SCHEMA_VERSION_RECORD), coordinator])
     with pytest.raises(StoreUnavailable, match="before a forced quorum"):
         await Watcher(node.context, node.decisions, ())._read_and_watch()
 
@@ -77,6 +77,6 @@ def test_force_is_not_proposed_on_a_node_without_data() -> None:
 
 def test_forced_node_names_a_lost_node_that_does_not_give_up() -> None:
     context = last_voter(LATER, 7)
-    assert not replaced_node_problems(context)
+    assert not split_brain_problems(context)
     context.heard_nodes = [context.heard_nodes[0]._replace(up=True, acting=True)]
-    assert [one.where for one in replaced_node_problems(context)] == ["node.n2"]
+    assert [one.where for one in split_brain_problems(context)] == ["node.n2"]

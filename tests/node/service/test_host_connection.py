@@ -13,8 +13,8 @@ import pytest
 from quorate.core.group_run import BringOnline, ForceOffline, TakeOffline, UpdateSpec
 from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceSpec
-from quorate.node.service.decisions.outputs import SHARED_HOST, host_of
-from quorate.node.service.host_connection import HostConnection, RelatedNames, open_message
+from quorate.node.service.decisions.outputs import SHARED_HOST_NAME, resource_host_name
+from quorate.node.service.host_connection import HostConnection, ResourceContext, build_open_message
 from quorate.wire import host_channel as channel
 
 WEB = ResourceSpec(
@@ -30,21 +30,21 @@ def state(resource: str, word: str, detail: str = "") -> channel.State:
 
 
 def inventory(*states: channel.State) -> channel.InventoryReport:
-    return channel.InventoryReport(SHARED_HOST, 1, states, {})
+    return channel.InventoryReport(SHARED_HOST_NAME, 1, states, {})
 
 
 class Host:
     """A resource host, with the commands that it received, and what the service learned from its reports."""
 
     def __init__(self, directory: Path) -> None:
-        self.path = directory / f"{SHARED_HOST}.sock"
+        self.path = directory / f"{SHARED_HOST_NAME}.sock"
         self.heard: list[channel.Command] = []
         self.seen: list[tuple[str, str, str]] = []
         self.lost: list[str] = []
         self.inventories: list[tuple[str, frozenset[str]]] = []
         self.logged: list[tuple[str, str, str]] = []
         self.connection = HostConnection(
-            SHARED_HOST,
+            SHARED_HOST_NAME,
             directory,
             lambda *what: self._happened(self.seen.append, what[:3]),
             lambda host: self._happened(self.lost.append, host),
@@ -118,9 +118,9 @@ async def connected(
 
 @pytest.mark.conformance("RM-04")
 def test_resource_with_a_separate_monitor_shares_its_host_with_no_other() -> None:
-    assert host_of(WEB) == host_of(OTHER) == SHARED_HOST
-    assert host_of(replace(WEB, separate_monitor=True)) == "own-3f6e1c2a"
-    assert host_of(replace(OTHER, separate_monitor=True)) == "own-77aa00bb"
+    assert resource_host_name(WEB) == resource_host_name(OTHER) == SHARED_HOST_NAME
+    assert resource_host_name(replace(WEB, separate_monitor=True)) == "own-3f6e1c2a"
+    assert resource_host_name(replace(OTHER, separate_monitor=True)) == "own-77aa00bb"
 
 
 @pytest.mark.conformance("RM-05")
@@ -129,9 +129,9 @@ def test_open_message_contains_the_specification_the_group_and_dependencies() ->
         id="i", name="n", type="t", group="g", properties={"a": 1}, looks_alive_poll_interval_ms=1,
         is_alive_poll_interval_ms=2, pending_timeout_ms=3, deadlock_timeout_ms=4,
     )  # fmt: skip
-    assert open_message(spec) == channel.Open("i", "t", "n", {"a": 1}, 1, 2, 3, 4, group_id="g")
-    related_names = RelatedNames("web", {"p": "disk"})
-    opened = open_message(spec, related_names)
+    assert build_open_message(spec) == channel.Open("i", "t", "n", {"a": 1}, 1, 2, 3, 4, group_id="g")
+    related_names = ResourceContext("web", {"p": "disk"})
+    opened = build_open_message(spec, related_names)
     assert (opened.group, opened.depends_on) == ("web", {"p": "disk"})
 
 
@@ -153,10 +153,10 @@ async def test_resource_is_opened_once_and_again_after_its_specification_changed
             host.connection.send(BringOnline(spec, token))
         await host.until(lambda: len(host.heard) == 5)
         assert host.heard == [
-            open_message(WEB),
+            build_open_message(WEB),
             channel.Online(WEB.id, 1),
             channel.Online(WEB.id, 2),
-            open_message(changed),
+            build_open_message(changed),
             channel.Online(WEB.id, 3),
         ]
 
@@ -164,7 +164,7 @@ async def test_resource_is_opened_once_and_again_after_its_specification_changed
 async def test_maintenance_of_a_resource_is_sent_to_its_host_only_once(
     tmp_path: Path,
 ) -> None:
-    kept = open_message(WEB, maintained=True)
+    kept = build_open_message(WEB, maintained=True)
     async with connected(tmp_path) as host:
         host.say(inventory(state(WEB.id, "online")))
         await host.until(lambda: host.connection.has_reported)
@@ -180,7 +180,7 @@ async def test_maintenance_of_a_resource_is_sent_to_its_host_only_once(
         await host.until(lambda: len(host.seen) == 3)
         host.connection.send(BringOnline(WEB, 1))
         await host.until(lambda: len(host.heard) == 4)
-        assert host.heard[2:] == [open_message(WEB), channel.Online(WEB.id, 1)]
+        assert host.heard[2:] == [build_open_message(WEB), channel.Online(WEB.id, 1)]
 
 
 async def test_running_resource_stays_online_if_its_host_refuses_a_changed_property(tmp_path: Path) -> None:
@@ -195,7 +195,7 @@ async def test_running_resource_stays_online_if_its_host_refuses_a_changed_prope
         assert host.logged[0][0] == WEB.id
         host.connection.send(UpdateSpec(WEB))
         await host.until(lambda: len(host.heard) == 2)
-        assert host.heard == [open_message(WEB)] * 2, "it is tried again"
+        assert host.heard == [build_open_message(WEB)] * 2, "it is tried again"
 
 
 async def test_prepared_resource_is_not_opened_again_when_it_comes_online(tmp_path: Path) -> None:
@@ -205,7 +205,7 @@ async def test_prepared_resource_is_not_opened_again_when_it_comes_online(tmp_pa
         host.connection.send(BringOnline(WEB, 1))
         await host.until(lambda: len(host.heard) == 4)
         prepare = channel.Prepare(WEB.id)
-        assert host.heard == [open_message(WEB), prepare, prepare, channel.Online(WEB.id, 1)]
+        assert host.heard == [build_open_message(WEB), prepare, prepare, channel.Online(WEB.id, 1)]
 
 
 @pytest.mark.parametrize(
@@ -236,20 +236,20 @@ async def test_lost_host_is_reported_and_connected_again(tmp_path: Path) -> None
         host.connection.send(BringOnline(WEB, 1))
         await host.until(lambda: len(host.seen) == 2 and len(host.heard) == 2)
         await host.hang_up()
-        await host.until(lambda: SHARED_HOST in host.lost)
+        await host.until(lambda: SHARED_HOST_NAME in host.lost)
         await host.until(lambda: host.writer is not None)
         host.heard.clear()
         host.say(inventory())
         host.connection.send(BringOnline(WEB, 2))
         await host.until(lambda: len(host.heard) == 2)
-        assert host.heard == [open_message(WEB), channel.Online(WEB.id, 2)]
+        assert host.heard == [build_open_message(WEB), channel.Online(WEB.id, 2)]
 
 
 async def test_resource_is_opened_when_a_lost_request_is_repeated_after_connecting(tmp_path: Path) -> None:
     async with connected(tmp_path, before=lambda connection: connection.send(BringOnline(WEB, 1))) as host:
         host.connection.send(BringOnline(WEB, 1))
         await host.until(lambda: len(host.heard) == 2)
-        assert host.heard == [open_message(WEB), channel.Online(WEB.id, 1)]
+        assert host.heard == [build_open_message(WEB), channel.Online(WEB.id, 1)]
 
 
 async def test_state_sent_before_the_host_read_an_online_command_is_not_its_answer(tmp_path: Path) -> None:
@@ -279,13 +279,13 @@ async def test_refused_open_ends_the_online_attempt_and_the_next_attempt_opens_a
         assert host.seen == [(WEB.id, "cannot_here", "open_failed: no disk")]
         host.connection.send(BringOnline(WEB, 2))
         await host.until(lambda: len(host.heard) == 4)
-        assert host.heard[2:] == [open_message(WEB), channel.Online(WEB.id, 2)]
+        assert host.heard[2:] == [build_open_message(WEB), channel.Online(WEB.id, 2)]
 
 
 async def test_every_new_inventory_of_a_host_reaches_the_service(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
         host.say(inventory(state(WEB.id, "online")), inventory(state(OTHER.id, "online")))
-        await host.until(lambda: (SHARED_HOST, frozenset({OTHER.id})) in host.inventories)
+        await host.until(lambda: (SHARED_HOST_NAME, frozenset({OTHER.id})) in host.inventories)
 
 
 @pytest.mark.parametrize(

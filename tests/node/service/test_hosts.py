@@ -36,8 +36,14 @@ from quorate.model.resources.workload import (
     ResourceStatus,
 )
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.decisions.outputs import SHARED_HOST, HostCommand, NeedHost, ReplicaOrder, StoreRequest
+from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.service.decisions.outputs import (
+    SHARED_HOST_NAME,
+    ConnectToHost,
+    HostCommand,
+    ReplicaCommand,
+    StoreRequest,
+)
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.run_loop import RunLoop
 from quorate.wire import host_channel as channel
@@ -56,7 +62,7 @@ class Node:
         self.running = running
         self.assignment = assignment
         self.heard: list[channel.Command] = []
-        self.loop = DaemonDecisions(
+        self.loop = DaemonStateMachine(
             Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.b", now=0.0),
             wall_s=lambda: 0.0,
             now=0.0,
@@ -105,7 +111,7 @@ class Node:
                     self.statuses += [decode(w.value, GroupStatus, w.key) for w in writes if isinstance(w, Put)]
                 case StoreRequest(request=CommitRequest(purpose=purposes.RequestJoin(), writes=writes)):
                     self.joins += [w.key for w in writes if isinstance(w, Put)]
-                case NeedHost(host=host):
+                case ConnectToHost(host=host):
                     self.fleet.connection(host)
                 case _:
                     pass
@@ -140,7 +146,7 @@ class Node:
 
     async def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         states = tuple(channel.State(r, 4, channel.ReportedState(word), "", 1.0) for r, word in self.running.items())
-        writer.write(channel.encode(channel.InventoryReport(SHARED_HOST, 1, states, {})))
+        writer.write(channel.encode(channel.InventoryReport(SHARED_HOST_NAME, 1, states, {})))
         self.connected.set()
         self.writer = writer
         decoder = channel.command_decoder()
@@ -179,7 +185,7 @@ class Node:
 @asynccontextmanager
 async def restarted(directory: Path, running: Mapping[str, str], assignment: Assignment = RUNS) -> AsyncIterator[Node]:
     node = Node(directory, running, assignment)
-    async with await asyncio.start_unix_server(node.accept, directory / f"{SHARED_HOST}.sock"):
+    async with await asyncio.start_unix_server(node.accept, directory / f"{SHARED_HOST_NAME}.sock"):
         try:
             async with asyncio.TaskGroup() as tasks:
                 node.group = tasks
@@ -482,7 +488,7 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         node.loop.on_watch(StorePosition(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
         await node.until_adopted()
         for step in (OpenReplica(), SealReplica(number=1)):
-            node.fleet.send_replica_order(ReplicaOrder(disk, step))
+            node.fleet.send_replica_order(ReplicaCommand(disk, step))
         node.fleet.prepare((disk,))
         node.fleet.send_command(BringOnline(disk, 9))
         await until(lambda: channel.Online("d", 9) in (*node.heard, *node.own_heard))

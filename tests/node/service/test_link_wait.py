@@ -20,7 +20,7 @@ from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import StorePosition
 from quorate.node.config.settings import Settings
-from quorate.node.service.link_wait import LinkWait, lost_addresses, missing
+from quorate.node.service.link_wait import LinkWaiter, lost_addresses, unusable_networks
 
 TWO = {"a": "10.0.1.7", "b": "10.0.2.7"}
 BOTH = frozenset({"10.0.1.7", "10.0.2.7"})
@@ -35,16 +35,16 @@ class Start:
         context = GivenContext(
             nodes=(NodeSpec(node=1, name="n1", addresses=TWO),), settings=Settings(link_wait_s=timeout_s)
         )
-        self.wait = LinkWait(context, self._ready, lambda: self.there)
+        self.wait = LinkWaiter(context, self._ready, lambda: self.there)
 
     def _ready(self) -> None:
         self.ready = True
 
 
 def test_network_is_missing_if_its_address_cannot_be_used_except_on_loopback() -> None:
-    assert missing(TWO, frozenset({"10.0.2.7"})) == ("a",)
-    assert missing({"a": "", "b": "of no kind"}, frozenset()) == ()
-    assert missing({"a": "127.0.0.7", "b": "fd00:0::7"}, frozenset({"fd00::7"})) == ()
+    assert unusable_networks(TWO, frozenset({"10.0.2.7"})) == ("a",)
+    assert unusable_networks({"a": "", "b": "of no kind"}, frozenset()) == ()
+    assert unusable_networks({"a": "127.0.0.7", "b": "fd00:0::7"}, frozenset({"fd00::7"})) == ()
 
 
 def test_an_address_for_clients_does_not_make_a_machine_known_to_the_other_nodes() -> None:

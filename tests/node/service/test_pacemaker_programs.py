@@ -16,7 +16,7 @@ from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus
-from quorate.node.service.program_requests import ProgramRequests
+from quorate.node.service.program_requests import ProgramRequestHandler
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resources.ocf.agent import PACEMAKER_SHIMS
 from quorate.wire.host_channel import RequestToCluster
@@ -54,7 +54,9 @@ async def agent(tmp_path: Path) -> AsyncIterator[Agent]:
         await world.assign("web", 1)
         await world.report_states("web", {"db": "online"})
         (resource,) = world.view.resources
-        requests = ProgramRequests(GivenContext(world.view, world.store), world.types, ProgramLocks(), lambda: True)
+        requests = ProgramRequestHandler(
+            GivenContext(world.view, world.store), world.types, ProgramLocks(), lambda: True
+        )
 
         async def answer(request: ProgramRequest) -> ProgramAnswer:
             request_id = f"{world.engine.engine.revision}"

@@ -18,7 +18,7 @@ from quorate.control.groups import group as groups
 from quorate.core.programs.program_locks import MAX_LOCKS_PER_RESOURCE, ProgramLocks
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.node.service.program_requests import ProgramRequests
+from quorate.node.service.program_requests import ProgramRequestHandler
 from quorate.schema.quorum import QuorumRequest
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, ProgramAnswer, ProgramRequest
@@ -32,7 +32,7 @@ class Node:
         self.token = token
         self.locks_known = True
         self.context = GivenContext(world.view, world.store, node=node)
-        self.requests = ProgramRequests(self.context, world.types, ProgramLocks(), lambda: self.locks_known)
+        self.requests = ProgramRequestHandler(self.context, world.types, ProgramLocks(), lambda: self.locks_known)
 
     async def ask(
         self, method: str, path: str, body: bytes = b"", *, condition: str = "", request: str = "", name: str = "site"

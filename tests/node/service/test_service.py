@@ -16,7 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.model.problems import warning
 from quorate.model.records import StorePosition, WatchBatch, WatchEvent
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_renewal import CA_WARN_DAYS
+from quorate.node.keys.certificate_renewal import CA_EXPIRY_WARNING_DAYS
 from quorate.node.log import log
 from quorate.node.service.service import Daemon
 from quorate.node.setup.create import SetupOptions, create_cluster
@@ -60,7 +60,7 @@ async def test_service_empties_every_log_of_the_node_that_is_too_long(
 async def test_status_shows_problems_with_the_certificates_of_authorities_and_witness_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(pki, "CA_VALIDITY_DAYS", CA_WARN_DAYS)
+    monkeypatch.setattr(pki, "CA_VALIDITY_DAYS", CA_EXPIRY_WARNING_DAYS)
     service = create_service(tmp_path)
     await service._background.certificate.check()
     service._quorum.witness.problem = warning("witness_certificate_expires", where="quorum", at="2047-01-01")

@@ -20,7 +20,7 @@ from quorate.model.records import Put
 from quorate.model.resources.workload import Assignment, GroupSpec, ResourceSpec
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.run_loop import RunLoop
-from quorate.node.service.shutdown import Shutdown
+from quorate.node.service.shutdown import GracefulShutdown
 
 
 class Node(SmallNode):
@@ -28,7 +28,7 @@ class Node(SmallNode):
 
     def __init__(self, root: Path) -> None:
         super().__init__(root)
-        self.shutdown = Shutdown(
+        self.shutdown = GracefulShutdown(
             self.context, RunLoop(self.context, self.decisions, DecisionLog(self.context.view)), self.decisions
         )
 
@@ -51,14 +51,14 @@ async def test_stopping_node_waits_for_its_group_if_another_node_can_take_it(nod
     node.member(1)
     node.member(2)
     node.group(owner=1)
-    assert node.shutdown._can_still_move()
+    assert node.shutdown._has_movable_groups()
 
 
 async def test_stopping_node_does_not_wait_for_a_group_of_another_node(node: Node) -> None:
     node.member(1)
     node.member(2)
     node.group(owner=2)
-    assert not node.shutdown._can_still_move()
+    assert not node.shutdown._has_movable_groups()
 
 
 @pytest.mark.parametrize("why", ["alone", "down", "paused", "stopping", "not_possible"])
@@ -68,7 +68,7 @@ async def test_stopping_node_does_not_wait_for_a_group_that_no_other_node_can_ta
         node.member(2, up=why != "down")
         node.know(f"{keys.INTENT_NODE}2", NodeIntent(paused=why == "paused", stopping=why == "stopping"))
     node.group(owner=1, possible_owners=(1,) if why == "not_possible" else ())
-    assert not node.shutdown._can_still_move()
+    assert not node.shutdown._has_movable_groups()
 
 
 @pytest.mark.parametrize("faults", [(), (Fault.UNAVAILABLE,), (Fault.LOST_ANSWER,), (Fault.NEVER_EXECUTED, None)])
@@ -110,7 +110,7 @@ async def test_cluster_stop_waits_for_a_slow_node_while_its_heartbeats_arrive(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without a majority, the slow node cannot write when its groups end. Clients would be told that they had ended."""
-    monkeypatch.setattr("quorate.node.service.shutdown.STORE_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("quorate.node.service.shutdown.STORE_WRITE_TIMEOUT_S", 0.0)
     node.member(2)
     node.know(f"{keys.INTENT_NODE}2", NodeIntent(stopping=True))
     hear(node, 2)

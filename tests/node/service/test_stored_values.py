@@ -22,7 +22,7 @@ from quorate.model.base import encode, replace
 from quorate.model.resources.group_data import MAX_VALUE_BYTES
 from quorate.model.resources.job_runs import JobRun, JobRuns, job_runs_key
 from quorate.model.resources.replication import ReplicationRecord
-from quorate.node.service.program_requests import ProgramRequests
+from quorate.node.service.program_requests import ProgramRequestHandler
 from quorate.resource_host.facilities.stored_values import HostedValues
 from quorate.schema.resources import NewCheckpoint
 from quorate.wire.host_channel import RequestToCluster
@@ -37,7 +37,7 @@ class Owner:
     def __init__(self, world: NodeInMemory) -> None:
         self.world = world
         self.ids = {known.record.name: own for own, known in world.view.resources.items()}
-        self._requests = ProgramRequests(
+        self._requests = ProgramRequestHandler(
             GivenContext(world.view, world.store), world.types, ProgramLocks(), lambda: True
         )
         self._numbers = itertools.count()

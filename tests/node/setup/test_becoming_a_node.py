@@ -34,7 +34,7 @@ from quorate.node.config.settings import Settings, load
 from quorate.node.setup import install as installer
 from quorate.node.setup.create import SetupOptions as NewCluster
 from quorate.node.setup.create import create_cluster, is_virtual_machine
-from quorate.node.setup.join import Enroll, JoinOptions, join_cluster
+from quorate.node.setup.join import EnrollFunction, JoinOptions, join_cluster
 from quorate.node.setup.join_witness import join_as_witness
 from quorate.node.setup.progress import SetupProgress
 from quorate.schema.tokens import TokenRequest
@@ -251,7 +251,9 @@ class RunningNode:
         ports = self.server.ports
         return encode_token(JoinToken((("127.0.0.1", ports[0]),), token.fingerprint, token.secret, token.expires_s))
 
-    async def join(self, options: JoinOptions, asking: Enroll = enroll, machine: str = "machine") -> EnrolmentResponse:
+    async def join(
+        self, options: JoinOptions, asking: EnrollFunction = enroll, machine: str = "machine"
+    ) -> EnrolmentResponse:
         file_paths = FilePaths(self.root / machine)
         return await asyncio.get_running_loop().run_in_executor(None, join_cluster, file_paths, options, asking)
 

@@ -12,7 +12,7 @@ from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.node.setup.local_status import MachineState, clean_up, local_state
+from quorate.node.setup.local_status import MachineState, clean_up_node_state, local_state
 
 
 @pytest.fixture
@@ -70,19 +70,19 @@ def test_state_of_a_node_with_a_damaged_identity_can_still_be_read(file_paths: F
 
 @pytest.mark.conformance("CF-19")
 def test_clean_up_archives_all_state_of_a_stopped_node_and_deletes_nothing(file_paths: FilePaths) -> None:
-    assert clean_up(file_paths, force=True) is None
+    assert clean_up_node_state(file_paths, force=True) is None
     become_a_node(file_paths)
     files = sorted(path.name for path in file_paths.state.rglob("*"))
     with pytest.raises(Refused, match="node n1 of cluster alpha"):
-        clean_up(file_paths, force=False)
+        clean_up_node_state(file_paths, force=False)
     with Held(file_paths.sentinel_lock), pytest.raises(Refused, match="is running"):
-        clean_up(file_paths, force=True)
-    kept = clean_up(file_paths, force=True)
+        clean_up_node_state(file_paths, force=True)
+    kept = clean_up_node_state(file_paths, force=True)
     assert kept is not None
     assert sorted(path.name for path in kept.rglob("*")) == files
     assert not file_paths.state.exists()
     become_a_node(file_paths)  # the machine can create the next cluster
-    assert clean_up(file_paths, force=True) == kept.with_name(f"{kept.name}.2")
+    assert clean_up_node_state(file_paths, force=True) == kept.with_name(f"{kept.name}.2")
     assert len(archived_states(file_paths)) == 2
 
 

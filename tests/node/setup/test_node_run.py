@@ -11,8 +11,8 @@ from user_folders import files_below
 
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.node.config.identity import SavedCluster, save_cluster
-from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
-from quorate.node.service.load_context import PREVENT_QUORUM_VARIABLE, load_context
+from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
+from quorate.node.service.load_context import PREVENT_QUORUM_ENV_VAR, load_context
 from quorate.node.setup.create import SetupOptions, create_cluster
 
 RUN = (sys.executable, "-c", "from quorate.cli.main import main; main()", "node", "run", "--root")
@@ -20,7 +20,7 @@ RUN = (sys.executable, "-c", "from quorate.cli.main import main; main()", "node"
 
 @pytest.fixture
 def file_paths(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FilePaths:
-    monkeypatch.setenv(ROOT_VARIABLE, str(tmp_path))
+    monkeypatch.setenv(ROOT_ENV_VAR, str(tmp_path))
     made = FilePaths(tmp_path)
     create_cluster(made, SetupOptions(name="alpha", node_name="n1", networks={"a": "127.88.71.1/24"}, fabric=False))
     return made
@@ -117,6 +117,6 @@ def test_start_loads_no_python_module_from_the_working_directory(file_paths: Fil
 async def test_node_may_form_the_cluster_unless_the_environment_prevents_it(
     file_paths: FilePaths, monkeypatch: pytest.MonkeyPatch, value: str, prevents: bool
 ) -> None:
-    monkeypatch.setenv(PREVENT_QUORUM_VARIABLE, value)
+    monkeypatch.setenv(PREVENT_QUORUM_ENV_VAR, value)
     context = load_context(file_paths)
     assert (context.prevents_quorum, context.membership.may_form) == (prevents, not prevents)

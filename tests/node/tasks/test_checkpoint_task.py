@@ -24,7 +24,7 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.config.paths import FilePaths
 from quorate.node.tasks import checkpoints as checkpoint_keeper
-from quorate.node.tasks.checkpoint_encryption import CheckpointCipher, CheckpointUnusable
+from quorate.node.tasks.checkpoint_encryption import CheckpointCipher, UnusableCheckpointError
 from quorate.node.tasks.checkpoint_store import read_stored_checkpoint
 from quorate.node.tasks.checkpoints import CheckpointTask
 from quorate.ports.store import StoreUnavailable
@@ -187,7 +187,7 @@ async def test_secret_checkpoint_is_restored_only_with_the_keys_of_its_cluster(
     await here.check()
     kept = await read_stored_checkpoint(world.store, here.spec.id, here.spec.checkpoints[0].id)
     (tmp_path / "other.key").write_bytes(encryption.generate_key())
-    with pytest.raises(CheckpointUnusable, match="encrypted in another cluster"):
+    with pytest.raises(UnusableCheckpointError, match="encrypted in another cluster"):
         CheckpointCipher(tmp_path / "other.key").decrypt(kept, here.spec.id, here.spec.checkpoints[0])
     revision = world.engine.engine.revision
     again = await owner(world, path)
@@ -305,7 +305,7 @@ async def test_withdrawn_or_replaced_command_to_come_online_is_not_sent(world: N
 async def test_without_database_a_resource_starts_only_under_the_same_assignment(
     world: NodeInMemory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(checkpoint_keeper, "RETRY_S", 0.0)
+    monkeypatch.setattr(checkpoint_keeper, "RETRY_INTERVAL_S", 0.0)
     path = tmp_path / "state"
     here = await owner(world, path)
     path.write_text("one")

@@ -16,12 +16,12 @@ from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, Put
-from quorate.node.tasks.check_targets import CheckTargets
-from quorate.node.tasks.checks import CheckTask
+from quorate.node.tasks.check_targets import CheckProber
+from quorate.node.tasks.checks import NodeCheckTask
 
 
 async def problem_of(*targets: str, timeout_ms: int = 20_000, user: str = getpass.getuser()) -> str:
-    return await CheckTargets(CheckSpec(name="c", targets=targets, user=user, timeout_ms=timeout_ms)).probe()
+    return await CheckProber(CheckSpec(name="c", targets=targets, user=user, timeout_ms=timeout_ms)).probe()
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,7 @@ def test_restart_of_the_service_does_not_end_a_failure() -> None:
 
 async def test_task_reports_results_tries_at_once_if_asked_and_forgets_deleted_checks(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world, asyncio.TaskGroup() as group:
-        view, task = world.view, CheckTask(GivenContext(world.view, world.store))
+        view, task = world.view, NodeCheckTask(GivenContext(world.view, world.store))
         other = next(node for node in view.authority.up() if node != 1)
 
         async def until(state: str | None, revision: int = 0) -> None:

@@ -14,7 +14,12 @@ from in_memory.task_context import GivenContext
 from quorate.model.quorum.store_member import NearlyFullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.node.tasks.disk_space import ENOUGH_DATA_BYTES, DiskSpaceTask, data_directories, full_disks
+from quorate.node.tasks.disk_space import (
+    SUFFICIENT_FREE_DATA_BYTES,
+    DiskSpaceTask,
+    data_directories,
+    find_nearly_full_disks,
+)
 from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.root
@@ -35,7 +40,7 @@ def test_warning_begins_at_90_percent_and_ends_below_88(disk: Path) -> None:
     found, warned = [], list[str]()
     for percent in (89, 90, 100, 88, 87):
         (disk / "filler").write_bytes(bytes(percent * PERCENT_BYTES))
-        full = full_disks((disk / "missing", disk, disk / "log"), warned)
+        full = find_nearly_full_disks((disk / "missing", disk, disk / "log"), warned)
         warned = [one.directory for one in full]
         found.append([one.percent for one in full])
     assert found == [[], [90], [100], [88], []]
@@ -44,7 +49,7 @@ def test_warning_begins_at_90_percent_and_ends_below_88(disk: Path) -> None:
 def test_disk_without_free_inodes_is_full(disk: Path) -> None:
     for number in range(94):
         (disk / str(number)).touch()
-    assert full_disks((disk,)) == (NearlyFullDisk(directory=str(disk), percent=95, of_inodes=True),)
+    assert find_nearly_full_disks((disk,)) == (NearlyFullDisk(directory=str(disk), percent=95, of_inodes=True),)
 
 
 def test_directories_of_databases_and_of_disks_are_watched_but_not_those_of_servers() -> None:
@@ -79,7 +84,10 @@ async def test_disk_that_hangs_gets_one_question_and_hides_no_other_disk(disk: P
     (disk / "filler").write_bytes(bytes(95 * PERCENT_BYTES))
     task = DiskSpaceTask(GivenContext(), InstalledTypes)
     try:
-        found = [await task._check((one,), "db", ENOUGH_DATA_BYTES) for one in (Hanging("/a"), Hanging("/a"), disk)]
+        found = [
+            await task._check_directories((one,), "db", SUFFICIENT_FREE_DATA_BYTES)
+            for one in (Hanging("/a"), Hanging("/a"), disk)
+        ]
     finally:
         answers.set()
     assert found == [[], [], [NearlyFullDisk(directory=str(disk), percent=95, resource="db")]]

@@ -19,7 +19,7 @@ from quorate.core.incidents.planned_moves import MOVE_QUIET_PERIOD_S
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
-from quorate.node.tasks.incidents import PLANNED_MOVES_KEPT, IncidentTask
+from quorate.node.tasks.incidents import MAX_PLANNED_MOVE_RECORDS, IncidentTask
 from quorate.output.changes import change_line
 from quorate.output.times import Clock
 from quorate.schema.groups import MoveRequest
@@ -122,10 +122,10 @@ async def test_failovers_are_counted_by_the_node_that_records_their_incident(wor
 
 async def test_only_the_newest_records_of_moves_are_kept(world: NodeInMemory) -> None:
     group = MovedGroup(id="g", name="g", previous_owner=1, owner=2, outcome="online")
-    for revision in range(PLANNED_MOVES_KEPT):
+    for revision in range(MAX_PLANNED_MOVE_RECORDS):
         old = PlannedMoves(revision=revision, groups=(group,))
         await world.put((f"{keys.PLANNED_MOVES}{revision}", old))
     coordinator = Follower(world, leads=True)
     asked = await move_web(world, coordinator)
     await coordinator.write()
-    assert sorted(world.view.planned_moves) == [*range(1, PLANNED_MOVES_KEPT), asked]
+    assert sorted(world.view.planned_moves) == [*range(1, MAX_PLANNED_MOVE_RECORDS), asked]

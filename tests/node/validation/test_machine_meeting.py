@@ -11,8 +11,8 @@ import pytest
 from quorate.model.base import encode, replace
 from quorate.model.problems import Refused
 from quorate.node.validation import rendezvous
-from quorate.node.validation.protocol import Listening
-from quorate.node.validation.rendezvous import connect, wait_for_machines
+from quorate.node.validation.protocol import ListeningMessage
+from quorate.node.validation.rendezvous import connect_to_initiator, wait_for_machines
 from quorate.wire.join_token import decode_token
 
 
@@ -29,13 +29,13 @@ def test_only_a_machine_with_the_right_word_takes_part_and_sends_its_facts() -> 
         token = decode_token(await shown)
         for wrong in (replace(token, secret=bytes(16)), replace(token, fingerprint=bytes(32))):
             with pytest.raises(Refused):
-                await connect(wrong)
-        _, writer = await connect(token)
+                await connect_to_initiator(wrong)
+        _, writer = await connect_to_initiator(token)
         found = await waiting
         assert list(found) == [f"{host_name}'"]
-        writer.write(encode(Listening(names={"a": ("10.0.0.1",)})) + b"\n")
+        writer.write(encode(ListeningMessage(names={"a": ("10.0.0.1",)})) + b"\n")
         (conversation,) = found.values()
-        assert (await conversation.receive(Listening)).names == {"a": ("10.0.0.1",)}
+        assert (await conversation.receive(ListeningMessage)).names == {"a": ("10.0.0.1",)}
         await conversation.close()
         writer.close()
 

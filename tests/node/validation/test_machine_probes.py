@@ -8,8 +8,8 @@ import socket
 import pytest
 
 from quorate.model.base import replace
-from quorate.node.validation.probes import LARGE_PACKETS, SMALL_PACKETS, ProbeListener, send_probes
-from quorate.node.validation.protocol import HeardProbe
+from quorate.node.validation.probes import LARGE_PACKET_COUNT, SMALL_PACKET_COUNT, ProbeListener, send_probes
+from quorate.node.validation.protocol import ReceivedProbeCount
 from quorate.schema.probes import ProbePlan, Target
 
 HERE, THERE = "127.77.0.1", "127.77.0.2"
@@ -43,10 +43,10 @@ def test_packets_are_counted_in_each_direction_and_closed_ports_are_found() -> N
         finally:
             listener.stop()
         (sent,) = probes.probes
-        assert (sent.receiver, sent.sent, sent.blocked_ports) == (1, SMALL_PACKETS, (f"{closed_port}/tcp",))
+        assert (sent.receiver, sent.sent, sent.blocked_ports) == (1, SMALL_PACKET_COUNT, (f"{closed_port}/tcp",))
         assert sent.round_trip_us > 0
         assert stranger.probes[0].round_trip_us == -1
-        heard = HeardProbe(sender=0, network="n", small=SMALL_PACKETS, large=LARGE_PACKETS)
+        heard = ReceivedProbeCount(sender=0, network="n", small=SMALL_PACKET_COUNT, large=LARGE_PACKET_COUNT)
         assert listener.heard().probes == (heard,)
 
     asyncio.run(measure())

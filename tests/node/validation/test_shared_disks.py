@@ -10,7 +10,7 @@ from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, running_target
 
 from quorate.adapters.scsi.shared_disk import SharedDisk
-from quorate.node.validation.shared_disks import ReservationTest, disk_use, reservation_key
+from quorate.node.validation.shared_disks import ReservationTest, disk_busy_reason, reservation_key
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("iscsi")]
 
@@ -24,18 +24,20 @@ def test_second_machine_sees_the_reservation_and_is_refused_until_the_first_one_
     with running_target(tmp_path) as target:
         disks = [OpenDisk(*(target.path(name) for _ in range(paths))) for name in ("one", "two")]
         first, second = (ReservationTest(["disk"], SECRET, own, lambda _, own=own: disks[own]) for own in range(2))  # type: ignore[misc]
-        assert second.attempt() == {"disk": "not_seen"}
+        assert second.try_reserve() == {"disk": "not_seen"}
         assert first.hold() == {"disk": "held"}
-        assert second.attempt() == {"disk": "refused"}
+        assert second.try_reserve() == {"disk": "refused"}
         copy = ReservationTest(["disk"], SECRET, 2, lambda _: disks[0])
-        assert copy.attempt() == {"disk": "taken"}, "the disk takes a copy of the first machine for the first machine"
-        assert "have registered these keys: 0x5f" in disk_use("disk", lambda _: disks[1])
+        assert copy.try_reserve() == {"disk": "taken"}, (
+            "the disk takes a copy of the first machine for the first machine"
+        )
+        assert "have registered these keys: 0x5f" in disk_busy_reason("disk", lambda _: disks[1])
         assert reservation_key("disk", lambda _: disks[1]) == f"{(int(SECRET[:14], 16) << 8 | 1) >> 16:x}"
         second.close()
         assert SharedDisk(disks[1]).keys(), "only the first machine removes its key"
         first.close()
         assert (SharedDisk(disks[1]).keys(), SharedDisk(disks[1]).reservation().key) == ((), 0)
-        assert disk_use("disk", lambda _: disks[1]) == ""
+        assert disk_busy_reason("disk", lambda _: disks[1]) == ""
 
 
 def test_disk_with_a_mounted_partition_is_not_reserved(tmp_path: Path) -> None:
@@ -44,12 +46,12 @@ def test_disk_with_a_mounted_partition_is_not_reserved(tmp_path: Path) -> None:
     disk = _output("losetup", "--find", "--show", str(image))
     try:
         add_partition(disk, 8000)
-        assert "is mounted" not in disk_use(disk)
-        assert "only a whole disk" in disk_use(f"{disk}p1")
+        assert "is mounted" not in disk_busy_reason(disk)
+        assert "only a whole disk" in disk_busy_reason(f"{disk}p1")
         _output("mkfs.ext4", "-q", f"{disk}p1")
         _output("mount", f"{disk}p1", str(tmp_path))
         try:
-            assert "is mounted" in disk_use(disk)
+            assert "is mounted" in disk_busy_reason(disk)
         finally:
             _output("umount", str(tmp_path))
             delete_partition(disk)

@@ -12,9 +12,9 @@ def test_second_machine_is_refused_until_the_first_one_ends(tmp_path: Path) -> N
     paths, elsewhere = [str(tmp_path), "/dev/null"], str(tmp_path / "other")
     first, second = LockTest(paths, "secret"), LockTest([*paths, elsewhere], "secret")
     first.hold()
-    assert second.attempt() == {str(tmp_path): "refused", elsewhere: "other_folder"}
+    assert second.try_acquire() == {str(tmp_path): "refused", elsewhere: "other_folder"}
     second.close()
-    assert second.attempt()[str(tmp_path)] == "refused", "only the first machine deletes the file"
+    assert second.try_acquire()[str(tmp_path)] == "refused", "only the first machine deletes the file"
     first.close()
-    assert second.attempt()[str(tmp_path)] == "other_folder"
+    assert second.try_acquire()[str(tmp_path)] == "other_folder"
     assert [path.name for path in tmp_path.iterdir()] == ["other"]

@@ -33,16 +33,16 @@ from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumS
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessHostState, WitnessPeerNode, WitnessStatus
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.witness_log import SeenWitnessLog
+from quorate.node.etcd.witness_log import WitnessLogPositionFile
 from quorate.node.keys.certificate_signer import CertificateSigner
-from quorate.node.keys.node_certificate import RENEW_DAYS
-from quorate.node.quorum.witness_check import WitnessCheck
+from quorate.node.keys.node_certificate import RENEW_BEFORE_EXPIRY_DAYS
+from quorate.node.quorum.witness_check import WitnessHostMonitor
 from quorate.node.setup import join_witness
 from quorate.node.witness import witness_host
-from quorate.node.witness.files import WitnessDirectory, find_directory, witness_root
-from quorate.node.witness.member_age import WitnessMemberAge
+from quorate.node.witness.files import WitnessDirectory, find_witness_directory, witness_root
+from quorate.node.witness.member_age import WitnessRollbackGuard
 from quorate.node.witness.status import leave_cluster, witness_states
-from quorate.node.witness.witness_host import WitnessedCluster
+from quorate.node.witness.witness_host import WitnessMemberRunner
 
 HERE = "127.0.0.1"
 TIMEOUT_S = 60.0
@@ -76,7 +76,7 @@ def joined(root: Path) -> WitnessDirectory:
 @contextlib.asynccontextmanager
 async def connections(directory: WitnessDirectory, count: int) -> AsyncIterator[list[asyncio.StreamReader]]:
     """Run the witness, and connect without TLS as soon as the witness listens."""
-    working = asyncio.create_task(WitnessedCluster(directory, "").run())
+    working = asyncio.create_task(WitnessMemberRunner(directory, "").run())
     readers, writers = list[asyncio.StreamReader](), list[asyncio.StreamWriter]()
     try:
         async with asyncio.timeout(TIMEOUT_S):
@@ -124,7 +124,7 @@ async def test_connection_that_arrives_while_the_small_server_ends_is_closed(tmp
     """asyncio accepts a connection in one round of the event loop, and gives it an owner in later ones."""
     directory = joined(tmp_path)
     with socket.socket() as client:
-        async with WitnessedCluster(directory, "")._status_server("waiting"):
+        async with WitnessMemberRunner(directory, "")._status_server("waiting"):
             client.connect((HERE, directory.read_record().peer_port))
             for _ in range(rounds):
                 await asyncio.sleep(0)
@@ -165,10 +165,10 @@ async def test_damaged_record_prevents_no_command(tmp_path: Path) -> None:
     file_paths, broken, good = FilePaths(tmp_path), damaged(tmp_path), joined(tmp_path)
     found = (await witness_states(file_paths)).clusters
     assert [(state.cluster_name, state.state) for state in found] == [("a", "damaged"), ("alpha", "not served")]
-    assert (find_directory(file_paths, "Alpha"), find_directory(file_paths, "a")) == (good, broken)
+    assert (find_witness_directory(file_paths, "Alpha"), find_witness_directory(file_paths, "a")) == (good, broken)
     with pytest.raises(Refused, match="beta"):
-        find_directory(file_paths, "beta")
-    assert join_witness._free_port(file_paths) == join_witness.FIRST_PORT
+        find_witness_directory(file_paths, "beta")
+    assert join_witness._free_port(file_paths) == join_witness.FIRST_WITNESS_PEER_PORT
     (problem,) = join_witness._port_problems(file_paths, good.read_record().peer_port)
     assert problem.code == "witness_port_taken"
     (good.pki / key_names.NODE_CERT_FILE).write_bytes(b"")
@@ -195,7 +195,7 @@ async def reported(root: Path, directory: WitnessDirectory) -> Problem | None:
     witness = QuorumSpec(kind="witness", path=f"{HERE}:{directory.read_record().peer_port}")
     async with asyncio.timeout(TIMEOUT_S):
         while True:
-            node = WitnessCheck(FilePaths(root))
+            node = WitnessHostMonitor(FilePaths(root))
             await node.check(witness)
             await node.aclose()
             if node.storage_status is not None:
@@ -228,7 +228,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
     assert pki.certificate_matches_key(renewed, key)
     assert (
         parse_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
-    ).days > RENEW_DAYS
+    ).days > RENEW_BEFORE_EXPIRY_DAYS
 
 
 # ---------------------------------------------------------------- the age of its disk
@@ -240,7 +240,7 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
         server = ApiServer()
         await server.start(world, None, [(HERE, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
         running = witnessed(1, api_port=server.ports[0], key=world.public_key)
-        age = WitnessMemberAge(joined(tmp_path))
+        age = WitnessRollbackGuard(joined(tmp_path))
         assert await age.may_start(older, (running,), 0.0) == "start"
         await world.newest_witness_log(newer, note=True)
         assert await age.may_start(older, (running,), 0.0) == LogRollback((1,))
@@ -256,11 +256,11 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
 
 async def test_witness_host_notices_by_itself_that_only_the_directory_of_its_member_is_older(tmp_path: Path) -> None:
     directory = joined(tmp_path)
-    await SeenWitnessLog(directory.seen_log).newest(RaftLogPosition("a1", 70), note=True)
-    assert await WitnessMemberAge(directory).may_start(RaftLogPosition("a1", 60), (), 0.0) == LogRollback(
+    await WitnessLogPositionFile(directory.wal_position_file).newest(RaftLogPosition("a1", 70), save=True)
+    assert await WitnessRollbackGuard(directory).may_start(RaftLogPosition("a1", 60), (), 0.0) == LogRollback(
         (QUORUM_RESOURCE_VOTER_ID,)
     )
-    assert await WitnessMemberAge(directory).may_start(RaftLogPosition("a2", 60), (), 0.0) == "start", (
+    assert await WitnessRollbackGuard(directory).may_start(RaftLogPosition("a2", 60), (), 0.0) == "start", (
         "it is a new member"
     )
 

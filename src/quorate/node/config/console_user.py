@@ -11,7 +11,7 @@ from typing import Final
 
 CONSOLE_USER: Final = "quorate-console"
 """The user that the Debian package creates."""
-FALLBACK_ID: Final = 65_530
+FALLBACK_UID: Final = 65_530
 """The UID and GID to use if that user does not exist.
 
 Neither Debian nor systemd assigns this ID. `nobody` is unsuitable: its other processes could read passwords from the
@@ -25,5 +25,5 @@ def console_ids() -> tuple[int, int]:
     try:
         user = pwd.getpwnam(CONSOLE_USER)
     except KeyError:
-        return FALLBACK_ID, FALLBACK_ID
-    return (user.pw_uid, user.pw_gid) if user.pw_uid and user.pw_gid else (FALLBACK_ID, FALLBACK_ID)
+        return FALLBACK_UID, FALLBACK_UID
+    return (user.pw_uid, user.pw_gid) if user.pw_uid and user.pw_gid else (FALLBACK_UID, FALLBACK_UID)

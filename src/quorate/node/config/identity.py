@@ -48,7 +48,7 @@ class SavedCluster(Value, frozen=True, kw_only=True):
     """True if this node's etcd member has data from before a forced quorum, and so must not run."""
 
 
-def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
+def write_file_atomically(path: Path, data: bytes, *, mode: int = 0o600) -> None:
     """Replace a file atomically and durably."""
     create_directory(path.parent)
     temporary = path.with_name(path.name + ".new")
@@ -99,4 +99,4 @@ def save_cluster(file_paths: FilePaths, saved: SavedCluster) -> None:
     """Save the cluster configuration for the next start, if it has changed."""
     data = encode(saved)
     if not file_paths.saved_cluster.exists() or file_paths.saved_cluster.read_bytes() != data:
-        write_file(file_paths.saved_cluster, data)
+        write_file_atomically(file_paths.saved_cluster, data)

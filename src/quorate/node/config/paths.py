@@ -10,7 +10,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-ROOT_VARIABLE: Final = "QUORATE_ROOT"
+ROOT_ENV_VAR: Final = "QUORATE_ROOT"
 
 
 class FilePaths:
@@ -19,7 +19,7 @@ class FilePaths:
     @staticmethod
     def from_environment() -> FilePaths:
         """Return the paths below `QUORATE_ROOT`, or below `/` if it is unset."""
-        return FilePaths(Path(os.environ.get(ROOT_VARIABLE, "/")))
+        return FilePaths(Path(os.environ.get(ROOT_ENV_VAR, "/")))
 
     def __init__(self, root: Path) -> None:
         self.root: Final = root

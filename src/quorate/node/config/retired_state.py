@@ -29,7 +29,7 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     for directory in file_paths.replica_keys:
         shutil.rmtree(directory, ignore_errors=True)
     state = file_paths.state
-    target = _free_path(state.parent, f"{state.name}.{ARCHIVE_PREFIX}{suffix}")
+    target = _unused_path(state.parent, f"{state.name}.{ARCHIVE_PREFIX}{suffix}")
     try:
         state.rename(target)
     except OSError:
@@ -38,7 +38,7 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     else:
         fsync_directory(state.parent)  # otherwise, the machine would be a node again after a power loss
         return target
-    inside = _free_path(state, ARCHIVE_PREFIX + suffix)
+    inside = _unused_path(state, ARCHIVE_PREFIX + suffix)
     inside.mkdir(mode=0o700)
     entries = [entry for entry in state.iterdir() if not entry.name.startswith(ARCHIVE_PREFIX)]
     for entry in sorted(entries, key=lambda entry: entry != file_paths.identity):
@@ -48,7 +48,7 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     return inside
 
 
-def _free_path(directory: Path, name: str) -> Path:
+def _unused_path(directory: Path, name: str) -> Path:
     path, number = directory / name, 1
     while path.exists():
         number += 1

@@ -23,7 +23,7 @@ from quorate.model.problems import Problem, Refused, error, quote_name, suggest_
 
 
 class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The settings in node.toml. See `DESCRIPTIONS` and docs/reference/node-toml.md for their meaning."""
+    """The settings in node.toml. See `SETTING_DESCRIPTIONS` and docs/reference/node-toml.md for their meaning."""
 
     api_port: int = 7400
     heartbeat_port: int = 7401
@@ -47,7 +47,7 @@ class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
     no_proxy: str = ""
 
 
-DESCRIPTIONS: Final = {
+SETTING_DESCRIPTIONS: Final = {
     "api_port": "Port of the REST API, with mutual TLS. The other nodes connect to it, so change it with care.",
     "heartbeat_port": "UDP port for heartbeats between nodes.",
     "client_port": "Port of this node's etcd member for the daemons of all nodes.",
@@ -79,7 +79,7 @@ DESCRIPTIONS: Final = {
 """The comment that a new node.toml has for each setting."""
 
 _PORT: Final = (1, 65535)
-RANGES: Final = {
+SETTING_RANGES: Final = {
     "api_port": _PORT,
     "heartbeat_port": _PORT,
     "client_port": _PORT,
@@ -126,7 +126,7 @@ def check(raw: dict[str, object], where: str) -> Settings:
             problems.append(
                 error("setting_ill_typed", where=f"{where}: {key}", setting=key, problem=problem, example=example)
             )
-    for key, (minimum, maximum) in RANGES.items():
+    for key, (minimum, maximum) in SETTING_RANGES.items():
         number = good.get(key, minimum)
         if isinstance(number, int | float) and not minimum <= number <= maximum:
             problems.append(
@@ -159,7 +159,7 @@ def _proxy_problems(url: str, bypass: str, where: str) -> Iterator[Problem]:
                 yield error("proxy_bypass_form", where=f"{where}: no_proxy", entry=quote_name(entry))
 
 
-def password_problem(settings: Settings, path: Path, node: str) -> Problem | None:
+def check_proxy_password_exposure(settings: Settings, path: Path, node: str) -> Problem | None:
     """Return a warning if the file at `path` contains a proxy password and is world-readable."""
     with contextlib.suppress(OSError):
         if "@" in settings.proxy and path.stat().st_mode & stat.S_IROTH:
@@ -175,7 +175,7 @@ def render_settings(chosen: Mapping[str, int | str | float | bool]) -> str:
         "",
     ]
     defaults = Settings()
-    for key, description in DESCRIPTIONS.items():
+    for key, description in SETTING_DESCRIPTIONS.items():
         value = chosen.get(key, getattr(defaults, key))
         lines += [f"# {description}", f"{'' if key in chosen else '# '}{key} = {_toml(value)}", ""]
     return "\n".join(lines)

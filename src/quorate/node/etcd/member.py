@@ -28,28 +28,28 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import KeyUnchanged, Put
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import EndProcess, RunProcess
 
-STEP_PAUSE_S = 0.2
+PROMOTION_POLL_INTERVAL_S = 0.2
 """Seconds between the steps that add and promote a member.
 
 A learner needs about that long to catch up. etcd changes its membership only after all voters have been connected
 for 5 s."""
 
-EAGER_CHECKS = 10
-SLOW_CHECK_EVERY = 30
-"""After a relevant change, a non-voting node queries the member list in `EAGER_CHECKS` iterations, then only once in
+FAST_POLL_COUNT = 10
+SLOW_POLL_PERIOD_STEPS = 30
+"""After a relevant change, a non-voting node queries the member list in `FAST_POLL_COUNT` iterations, then only once in
 this many. Each query adds an entry to every member's Raft log."""
 
-MAX_ARCHIVES = 3
+MAX_ARCHIVED_DATA_DIRS = 3
 """How many data directories of removed members are kept. Each may be as large as the whole store."""
 
-MAX_MISSED = 4
+MEMBER_ABSENCE_THRESHOLD = 4
 """How many times in a row the member must be absent from etcd's list to count as removed. Before that, etcd may
 still be adding it."""
 
@@ -89,7 +89,7 @@ def etcd_binary(setting: str) -> Path:
     return Path(setting) if setting else find_binary(os.environ)
 
 
-def _number(directory: Path) -> int:
+def _archive_number(directory: Path) -> int:
     """Return the numeric suffix of an archived directory, or 0 if an administrator renamed it."""
     found = re.search(r"(\d+)$", directory.name)
     return int(found[1]) if found else 0
@@ -97,10 +97,10 @@ def _number(directory: Path) -> int:
 
 def archived_directories(data_dir: Path) -> list[Path]:
     """Return the data directories of this node's previous members, the oldest first."""
-    return sorted(data_dir.parent.glob(f"{data_dir.name}.retired-*"), key=_number)
+    return sorted(data_dir.parent.glob(f"{data_dir.name}.retired-*"), key=_archive_number)
 
 
-def never_voted_file(data_dir: Path) -> Path:
+def learner_marker_path(data_dir: Path) -> Path:
     """Return the path of the marker file that exists until the etcd member is first promoted to voter."""
     return data_dir.with_name(f"{data_dir.name}.never-voted")
 
@@ -108,7 +108,7 @@ def never_voted_file(data_dir: Path) -> Path:
 def archive_directory(data_dir: Path, never_voted: Path) -> str:
     """Archive a removed member's data directory, and return a log message that says what was done.
 
-    The last `MAX_ARCHIVES` directories of voters are kept. A member that never voted has no unique data, so its
+    The last `MAX_ARCHIVED_DATA_DIRS` directories of voters are kept. A member that never voted has no unique data, so its
     directory is deleted, together with the `never_voted` marker.
     """
     if never_voted.exists():
@@ -117,10 +117,10 @@ def archive_directory(data_dir: Path, never_voted: Path) -> str:
         return "the directory of the removed etcd member was deleted, because the member never had a vote"
     previous_directories = archived_directories(data_dir)
     archived = data_dir.with_name(
-        f"{data_dir.name}.retired-{_number(previous_directories[-1]) + 1 if previous_directories else 1}"
+        f"{data_dir.name}.retired-{_archive_number(previous_directories[-1]) + 1 if previous_directories else 1}"
     )
     data_dir.rename(archived)
-    for old in [*previous_directories, archived][:-MAX_ARCHIVES]:
+    for old in [*previous_directories, archived][:-MAX_ARCHIVED_DATA_DIRS]:
         shutil.rmtree(old)
     return f"the directory of the removed etcd member was renamed to {archived}"
 
@@ -168,7 +168,7 @@ class LocalMember:
         if self._is_abandoned:
             self._context.send_to_sentinel(EndProcess("etcd"))
         elif "etcd" in self._context.processes or await self._may_start():
-            self.start_existing(self._context.own_spec(), self._context.nodes())
+            self.start_existing(self._context.local_spec(), self._context.nodes())
 
     def start_existing(self, own: NodeSpec, nodes: tuple[NodeSpec, ...]) -> bool:
         """Start the member if it has data or is the first of a new cluster. Return True if the member was started."""
@@ -193,14 +193,14 @@ class LocalMember:
         Only safe for a learner, or for one of two voters.
         """
         self._context.send_to_sentinel(EndProcess("etcd"))
-        await asyncio.sleep(STEP_PAUSE_S)  # the sentinel may just have started it again
+        await asyncio.sleep(PROMOTION_POLL_INTERVAL_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
             await self._context.stepped()
         if self.data_dir.exists():
             log.info("database member", detail=await in_thread(archive_directory, self.data_dir, self._never_voted))
         self._on_archived()
-        own = self._context.own_spec()
-        self._start(own, self._initial(own, members), new=False)
+        own = self._context.local_spec()
+        self._start(own, self._initial_cluster(own, members), new=False)
 
     def _peer(self, spec: NodeSpec) -> str:
         return f"{spec.fabric_address}:{spec.peer_port}"
@@ -227,7 +227,7 @@ class LocalMember:
         while True:
             idle_steps = 0 if is_under_way or inputs != self._inputs() else idle_steps + 1
             known, inputs, is_under_way = self._view.nodes.get(self._identity.node), self._inputs(), False
-            is_due = (idle_steps < EAGER_CHECKS or idle_steps % SLOW_CHECK_EVERY == 0) and self._has_work()
+            is_due = (idle_steps < FAST_POLL_COUNT or idle_steps % SLOW_POLL_PERIOD_STEPS == 0) and self._has_work()
             if is_due and known is not None and (known.record.vote_pending or not known.record.votes):
                 if not self._has_voter_slot():
                     await self._context.defer_to_leases()
@@ -240,7 +240,7 @@ class LocalMember:
                     log.info("database member", detail=waiting)
                 message = waiting
             # No store change signals that etcd will accept the next step, so poll instead of waiting for a daemon step.
-            await (asyncio.sleep if is_under_way else self._context.wait_for_next_check)(STEP_PAUSE_S)
+            await (asyncio.sleep if is_under_way else self._context.wait_for_next_check)(PROMOTION_POLL_INTERVAL_S)
 
     def _has_voter_slot(self) -> bool:
         known = self._view.nodes.get(self._identity.node)
@@ -271,7 +271,7 @@ class LocalMember:
         if mine is None and self._view.node_intent(spec.node).stopping:
             return "this node keeps its data while it is stopped, because the voters may never return"
         if mine is None and self.data_dir.exists():
-            return await self._archive_directory() if self._missed >= MAX_MISSED else ""
+            return await self._archive_directory() if self._missed >= MEMBER_ABSENCE_THRESHOLD else ""
         if mine is None and not spec.vote_pending:
             self._is_abandoned = False
             self._on_archived()  # also if the directory was lost
@@ -286,18 +286,18 @@ class LocalMember:
                 return f"the cluster has {voters} voters, which is enough; this node needs no etcd member"
             if any(m.isLearner for m in members):
                 return "another etcd member must get its vote first"  # etcd allows only one learner
-            await in_thread(write_file, self._never_voted, b"")
+            await in_thread(write_file_atomically, self._never_voted, b"")
             added = await self._etcd_client.add_member([url], learner=True)
             log.info("database member", detail="the etcd member was added as a learner")
-            self._start(spec, self._initial(spec, added.members), new=False)
+            self._start(spec, self._initial_cluster(spec, added.members), new=False)
             return ""
         if mine.isLearner:
             if not (self.data_dir / "member" / "wal").exists():
                 # A new member refuses to start with an outdated member list, and a member may have been removed since
                 # the last start.
-                self._start(spec, self._initial(spec, members), new=False)
+                self._start(spec, self._initial_cluster(spec, members), new=False)
             elif await self._has_other_id(mine):
-                await in_thread(write_file, self._never_voted, b"")
+                await in_thread(write_file_atomically, self._never_voted, b"")
                 await self.start_empty(members)
                 return "the new etcd member had taken the id of a removed one, and starts again"
             if not spec.vote_pending or self._marked_member != mine.id:
@@ -342,9 +342,9 @@ class LocalMember:
 
     @property
     def _never_voted(self) -> Path:
-        return never_voted_file(self.data_dir)
+        return learner_marker_path(self.data_dir)
 
-    def _initial(self, own: NodeSpec, members: tuple[Member, ...]) -> tuple[tuple[str, str], ...]:
+    def _initial_cluster(self, own: NodeSpec, members: tuple[Member, ...]) -> tuple[tuple[str, str], ...]:
         """Return etcd's `--initial-cluster` as (name, peer address) pairs. Only the local member may be unnamed."""
         return tuple(
             (m.name or member_name(own.node), m.peerURLs[0].removeprefix("https://"))

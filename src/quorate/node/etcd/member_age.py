@@ -29,7 +29,7 @@ from quorate.core.quorum.member_rollback import (
 )
 from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.quorum.member_log import RaftLogPosition
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import member_name
 from quorate.node.log import log
@@ -40,9 +40,9 @@ from quorate.wire import seen_logs
 from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 CHECK_INTERVAL_S: Final = 0.2
-SAVE_S: Final = 1.0
+POSITION_SAVE_INTERVAL_S: Final = 1.0
 """Seconds between two writes of the members' log positions to the disk."""
-COMPARE_TIMEOUT_S: Final = 10.0
+DATA_COMPARISON_TIMEOUT_S: Final = 10.0
 """How long the member's start waits for a comparison with the store. After that, it starts and is compared later."""
 
 
@@ -55,7 +55,7 @@ class BlockedMember(Value, frozen=True, kw_only=True):
     that the store lacks."""
 
 
-class MemberAge:
+class RollbackGuard:
     """Decides whether this node's etcd member may run with the data on its disk."""
 
     def __init__(
@@ -85,12 +85,12 @@ class MemberAge:
         self._compared = False
         """True once the store has been compared with what this node had read. That requires a store that works
         without this node's member."""
-        self._seen = load_seen_logs(seen_file)
+        self._seen = load_log_positions(seen_file)
         """The last known log position of every node's member, also of this node's own."""
         self._saved = dict(self._seen)
 
     @property
-    def own_log(self) -> RaftLogPosition | None:
+    def local_log(self) -> RaftLogPosition | None:
         """The log position of this node's member, or None if its data is unusable."""
         return None if self.is_corrupt else self._own
 
@@ -164,7 +164,7 @@ class MemberAge:
                         )
                     logged = logged or bool(running or refused_by)
                     await self._context.stepped()
-                case _ if self._has_to_compare(heard) and boot_time_s() - began_s < COMPARE_TIMEOUT_S:
+                case _ if self._has_to_compare(heard) and boot_time_s() - began_s < DATA_COMPARISON_TIMEOUT_S:
                     # Entry counts hide the loss if the other members have since written more entries than they lost.
                     await self._compare()
                     if self.blocked_by is not None or self._compared:
@@ -177,7 +177,7 @@ class MemberAge:
     def _other_voters(self) -> tuple[int, ...]:
         return tuple(spec.node for spec in self._context.nodes() if spec.votes and spec.node != self._node)
 
-    def _voters(self) -> int:
+    def _total_votes(self) -> int:
         return len(self._other_voters()) + 1 + self._context.quorum_spec.votes
 
     def _has_to_compare(self, heard: Collection[Heard]) -> bool:
@@ -185,8 +185,8 @@ class MemberAge:
 
         A member that was already compared restarts immediately, unless the others have a majority without it.
         """
-        return has_majority_without_member(heard, self._voters()) or (
-            not self._compared and seems_quorate_while_stopped(heard, self._voters())
+        return has_majority_without_member(heard, self._total_votes()) or (
+            not self._compared and seems_quorate_while_stopped(heard, self._total_votes())
         )
 
     async def _compare(self) -> None:
@@ -218,7 +218,7 @@ class MemberAge:
         """Notify the sentinel that the etcd member's process has exited."""
         if self._last_progress is not None:
             self._last_progress, self._had_leader = None, False
-            self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
+            self._context.send_to_sentinel(MemberProgress(self.local_log, in_use=False, led=False))
 
     def problem(self) -> str:
         """Return a message that says why the etcd member is blocked from running, or "" if it is not blocked."""
@@ -265,14 +265,14 @@ class MemberAge:
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             await self.check()
             if self._seen != self._saved and boot_time_s() >= save_at_s:
-                save_at_s = boot_time_s() + SAVE_S
+                save_at_s = boot_time_s() + POSITION_SAVE_INTERVAL_S
                 await self.save()
 
     async def save(self) -> None:
         """Write the last known log positions to the disk. Log a warning if the write fails."""
         self._saved = dict(self._seen)
         try:
-            await in_thread(write_file, self._seen_file, seen_logs.encode(self._saved))
+            await in_thread(write_file_atomically, self._seen_file, seen_logs.encode(self._saved))
         except OSError as problem:  # a full disk must not crash the daemon
             log.warning("database member", detail=f"{self._seen_file} cannot be written: {problem}")
 
@@ -289,10 +289,14 @@ class MemberAge:
             return
         if self._last_progress is not None and detect_rollback(self._own, report.heard) is not None:
             led = await self._has_leader()
-            older = rollback_requiring_stop(self._own, self._context.heard(), self._voters(), led=led)
+            older = rollback_requiring_stop(self._own, self._context.heard(), self._total_votes(), led=led)
             if older is not None:
                 await self._block_member(older)
-        if self.blocked_by is None and not self._compared and has_majority_without_member(report.heard, self._voters()):
+        if (
+            self.blocked_by is None
+            and not self._compared
+            and has_majority_without_member(report.heard, self._total_votes())
+        ):
             await self._compare()
         if self.blocked_by is not None:
             self._context.send_to_sentinel(EndProcess("etcd"))
@@ -300,7 +304,7 @@ class MemberAge:
     async def _has_leader(self) -> bool:
         """Query etcd directly: since its last response, the member may have elected a leader that needs it."""
         try:
-            return bool((await self._context.etcd_client.status(self._context.own_member_url())).leader)
+            return bool((await self._context.etcd_client.status(self._context.local_member_url())).leader)
         except EtcdError:
             return self._had_leader
 
@@ -312,14 +316,14 @@ class MemberAge:
     async def _block_member(self, found: LogRollback | LogAheadOfCluster | DataMismatch) -> None:
         """Block the etcd member and persist the reason. A rollback is not persisted: each start detects it."""
         self.blocked_by, removals = found, self._removals
-        self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
+        self._context.send_to_sentinel(MemberProgress(self.local_log, in_use=False, led=False))
         log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")
         try:
             match found:
                 case LogAheadOfCluster(of=nodes):
-                    await in_thread(write_file, self._blocked_file, encode(BlockedMember(ahead_of=nodes)))
+                    await in_thread(write_file_atomically, self._blocked_file, encode(BlockedMember(ahead_of=nodes)))
                 case DataMismatch(what=what):
-                    await in_thread(write_file, self._blocked_file, encode(BlockedMember(differs=what)))
+                    await in_thread(write_file_atomically, self._blocked_file, encode(BlockedMember(differs=what)))
                 case LogRollback():
                     pass
             if removals != self._removals:
@@ -344,7 +348,7 @@ def load_blocked_reason(path: Path) -> LogAheadOfCluster | DataMismatch | None:
     return DataMismatch(found.differs) if found.differs else LogAheadOfCluster(found.ahead_of)
 
 
-def load_seen_logs(path: Path) -> dict[int, RaftLogPosition]:
+def load_log_positions(path: Path) -> dict[int, RaftLogPosition]:
     """Return the last known log position of each node's member; empty if the file is missing or corrupt."""
     try:
         return seen_logs.decode(path.read_bytes())

@@ -35,24 +35,24 @@ from quorate.model.quorum.store_member import DiskDivergence, EtcdMemberStatus, 
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import member_name
-from quorate.node.etcd.member_age import MemberAge
-from quorate.node.etcd.port_check import PortCheck
+from quorate.node.etcd.member_age import RollbackGuard
+from quorate.node.etcd.port_check import PortConflictDetector
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
-QUIET_INTERVAL_S: Final = 5.0
+IDLE_POLL_INTERVAL_S: Final = 5.0
 """Seconds between status requests to a healthy member while the store is idle and all nodes are reachable."""
-MEASURE_INTERVAL_S: Final = 30.0
+FSYNC_METRICS_INTERVAL_S: Final = 30.0
 """Seconds between two measurements of the member's disk."""
-COMPARE_INTERVAL_S: Final = 900.0
-COMPARE_SOON_S: Final = 10.0
+DATA_COMPARISON_INTERVAL_S: Final = 900.0
+DATA_COMPARISON_RETRY_S: Final = 10.0
 """Seconds until the members' data is compared again, after a comparison was impossible or found a difference."""
-START_MARGIN_S: Final = 2.0
+START_TIME_TOLERANCE_S: Final = 2.0
 """A member process at most this many seconds older than the daemon counts as started together with it."""
-TAIL_BYTES: Final = 64 << 10
+LOG_TAIL_BYTES: Final = 64 << 10
 
 
 class MemberHealthTask:
@@ -61,8 +61,8 @@ class MemberHealthTask:
     def __init__(
         self,
         context: NodeContext,
-        age: MemberAge,
-        ports: PortCheck,
+        age: RollbackGuard,
+        ports: PortConflictDetector,
         trust_changed: Callable[[], None],
         lost_changes: Callable[[], Problem | None],
         now: Callable[[], float] = boot_time_s,
@@ -90,7 +90,7 @@ class MemberHealthTask:
         """True if the member's data has been compared since it started, or if it ran before this daemon started."""
         self._pid = 0
         self._began_s = now()
-        self._compare_at = self._began_s + COMPARE_SOON_S
+        self._compare_at = self._began_s + DATA_COMPARISON_RETRY_S
         self._differs = ""
         self._disagrees = ""
         self._log = context.file_paths.log / "etcd.log"
@@ -110,11 +110,11 @@ class MemberHealthTask:
 
     async def check(self) -> None:
         """Check this node's etcd member, and update its status record on a change. Raises StoreError."""
-        endpoint = self._context.own_member_url()
+        endpoint = self._context.local_member_url()
         await self._ports.check()
         if self._old_log_bytes is None:
             self._old_log_bytes = await in_thread(_size, self._log)
-        if not endpoint and (own := self._context.own_spec()).vote_pending:
+        if not endpoint and (own := self._context.local_spec()).vote_pending:
             await self._check_learner(endpoint := own.client_url)
         elif not endpoint:
             self._health.reset()
@@ -136,7 +136,7 @@ class MemberHealthTask:
                 self._age.record_progress(status.header.member_id, status.raftIndex, led=bool(status.leader))
                 self._health.record_check(self._now(), responded=True)
                 if self._now() >= self._compare_at:
-                    await self._compare(endpoint)
+                    await self._compare_data(endpoint)
                 await self._measure(endpoint)
             except (NotSent, NoResponse):
                 self._health.record_check(self._now(), responded=False)
@@ -175,7 +175,7 @@ class MemberHealthTask:
         context, revision = self._context, self._view.position.revision
         return (
             self._responses == (revision, revision)
-            and self._now() < min(self._responded_at + QUIET_INTERVAL_S, self._compare_at)
+            and self._now() < min(self._responded_at + IDLE_POLL_INTERVAL_S, self._compare_at)
             and context.cache_age_s() < CHECK_INTERVAL_S
             and not (context.report is None or context.report.silent)
         )
@@ -188,7 +188,7 @@ class MemberHealthTask:
             self._age.ended()
         if pid in {0, self._pid}:
             return
-        fresh = bool(self._pid) or _age_s(pid, self._now()) < self._now() - self._began_s + START_MARGIN_S
+        fresh = bool(self._pid) or _age_s(pid, self._now()) < self._now() - self._began_s + START_TIME_TOLERANCE_S
         self._pid = pid
         if fresh:
             self._differs, self._disagrees, self._compare_at = "", "", self._now()
@@ -199,7 +199,7 @@ class MemberHealthTask:
 
         A node whose member has different data may never be admitted, and then cannot write its status record.
         """
-        known, name = self._view.store_member_status(self._node), self._context.own_spec().name
+        known, name = self._view.store_member_status(self._node), self._context.local_spec().name
         if not self._disagrees or (known is not None and known.data_difference):
             return None
         return error("store_members_disagree", where=f"node.{name}", node=name, difference=self._disagrees)
@@ -209,7 +209,7 @@ class MemberHealthTask:
             self.trusted = trusted
             self._trust_changed()
 
-    async def _compare(self, endpoint: str) -> None:
+    async def _compare_data(self, endpoint: str) -> None:
         revision = self._view.position.revision
         if not revision:
             return
@@ -226,11 +226,13 @@ class MemberHealthTask:
             self._trust(False)
             await self._age.block_diverged(what)
         self._trust(not what)
-        self._compare_at = self._now() + (COMPARE_INTERVAL_S if others and not what else COMPARE_SOON_S)
+        self._compare_at = self._now() + (
+            DATA_COMPARISON_INTERVAL_S if others and not what else DATA_COMPARISON_RETRY_S
+        )
 
     async def _measure(self, endpoint: str) -> None:
         if self._now() >= self._measure_at:
-            self._measure_at = self._now() + MEASURE_INTERVAL_S
+            self._measure_at = self._now() + FSYNC_METRICS_INTERVAL_S
             self._old_log_bytes = await in_thread(_size, self._log)
             found = parse_fsync_metrics(await self._etcd_client.http_get(endpoint, "/metrics"))
             if found is not None:
@@ -281,7 +283,7 @@ class MemberHealthTask:
         """Return the election timeout to report. In a rolling restart, the next etcd member waits for it."""
         if not self._responses:
             return reported_ms
-        found_ms = election_ms_of(self._pid)
+        found_ms = read_election_timeout_ms(self._pid)
         return found_ms if is_profile_changing(self._view) or found_ms != desired_election_timeout_ms(self._view) else 0
 
     def _disk_age(self) -> DiskDivergence:
@@ -290,7 +292,7 @@ class MemberHealthTask:
         return "ahead" if isinstance(self._age.blocked_by, LogAheadOfCluster) or self._lost_changes() else ""
 
 
-def election_ms_of(pid: int) -> int:
+def read_election_timeout_ms(pid: int) -> int:
     """Return `--election-timeout` from an etcd process's command line, or 0 if the process has exited."""
     try:
         found = re.search(rb"--election-timeout=(\d+)", Path(f"/proc/{pid}/cmdline").read_bytes())
@@ -318,7 +320,7 @@ def _tail(path: Path, old_bytes: int) -> list[str]:
     try:
         with path.open("rb") as file:
             size = file.seek(0, os.SEEK_END)
-            file.seek(max(old_bytes if old_bytes <= size else 0, size - TAIL_BYTES))  # a shorter log was rotated
+            file.seek(max(old_bytes if old_bytes <= size else 0, size - LOG_TAIL_BYTES))  # a shorter log was rotated
             return file.read().decode(errors="replace").splitlines()
     except OSError:
         return []

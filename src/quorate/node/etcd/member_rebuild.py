@@ -15,7 +15,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_age import MemberAge
+from quorate.node.etcd.member_age import RollbackGuard
 from quorate.node.etcd.temporary_member import fetch_members
 from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s
@@ -25,15 +25,15 @@ if TYPE_CHECKING:
     from quorate.control.execution.context import Context
 
 CHECK_INTERVAL_S: Final = 1.0
-LISTED_TIMEOUT_S: Final = 5.0
+MEMBER_LIST_TIMEOUT_S: Final = 5.0
 REBUILD_COOLDOWN_S: Final = 3600.0
 """A member that is corrupt again within this time is not rebuilt until it has passed: its disk is probably broken."""
 
 
-class MemberRebuild:
+class MemberRebuildTask:
     """Automatically rebuilds this node's etcd member if its data is unusable."""
 
-    def __init__(self, context: NodeContext, age: MemberAge, api: Context, member: LocalMember) -> None:
+    def __init__(self, context: NodeContext, age: RollbackGuard, api: Context, member: LocalMember) -> None:
         """`api` is the request context with which the rebuild command is executed."""
         self._context = context
         self._api = api
@@ -69,7 +69,7 @@ class MemberRebuild:
     async def _resync_from(self, other: NodeSpec) -> bool:
         """Restart the etcd member empty. With two voters neither can be removed, but the peer has every change."""
         context = self._context
-        urls = {context.own_spec().peer_url, other.peer_url}
+        urls = {context.local_spec().peer_url, other.peer_url}
 
         def is_safe() -> bool:
             heard = (one for one in context.heard() if one.peer.node == other.node)
@@ -77,7 +77,7 @@ class MemberRebuild:
                 can_resync_member(one, self._age.last_seen_log(other.node)) for one in heard
             )
 
-        members = await fetch_members(context.file_paths, other, urls, LISTED_TIMEOUT_S) if is_safe() else ()
+        members = await fetch_members(context.file_paths, other, urls, MEMBER_LIST_TIMEOUT_S) if is_safe() else ()
         if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():
             return False
         log.warning("database member", detail=f"the etcd member is being rebuilt: {self._problem}")

@@ -15,7 +15,7 @@ from quorate.model.base import encode, replace
 from quorate.model.records import Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_health import election_ms_of
+from quorate.node.etcd.member_health import read_election_timeout_ms
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.wire.sentinel_channel import RestartProcess
@@ -57,9 +57,9 @@ class MemberTimingsTask:
 
     def _restart(self) -> None:
         context = self._context
-        runs_with_ms = election_ms_of(context.processes.get("etcd", 0))
+        runs_with_ms = read_election_timeout_ms(context.processes.get("etcd", 0))
         if runs_with_ms in {0, desired_election_timeout_ms(self._view)}:
             return  # the member has restarted, and its report will say so
-        if self._member.start_existing(context.own_spec(), context.nodes()):
+        if self._member.start_existing(context.local_spec(), context.nodes()):
             log.info("timings", detail=f"the etcd member restarts for profile {self._view.cluster_spec.profile}")
             context.send_to_sentinel(RestartProcess("etcd"))

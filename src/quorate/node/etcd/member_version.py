@@ -19,10 +19,10 @@ from quorate.core.timings.member_timings import has_majority_without, is_profile
 from quorate.model.base import encode, replace
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
 from quorate.model.quorum.etcd_versions import EtcdReport, parse_etcd_version
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember, etcd_binary
-from quorate.node.etcd.release_check import check_version, load_versions, version_of
+from quorate.node.etcd.release_check import check_version, load_versions, read_binary_version
 from quorate.node.log import log
 from quorate.node.store_client import tls_context
 from quorate.runtime.clock import boot_time_s
@@ -30,9 +30,9 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import RestartProcess
 
 CHECK_INTERVAL_S: Final = 1.0
-INSTALLED_INTERVAL_S: Final = 5.0
+BINARY_CHECK_INTERVAL_S: Final = 5.0
 """Seconds between checks of the etcd binary."""
-QUIET_INTERVAL_S: Final = 60.0
+IDLE_POLL_INTERVAL_S: Final = 60.0
 """Seconds between version requests to the members while all nodes run the version they have installed."""
 
 
@@ -68,13 +68,13 @@ class MemberVersionTask:
         """Refresh and save the etcd versions, and restart the local member if a rolling upgrade requires it."""
         context, pid = self._context, self._context.processes.get("etcd", 0)
         if now_s >= self._check_binary_at_s:
-            self._check_binary_at_s = now_s + INSTALLED_INTERVAL_S
+            self._check_binary_at_s = now_s + BINARY_CHECK_INTERVAL_S
             with contextlib.suppress(EtcdBinaryNotFound, OSError):  # a package is being replaced
                 await self._check_binary()
             if self._is_unsettled():
                 self._query_at_s = now_s
         if context.cache_updated_at and (pid not in {0, self._queried_pid} or now_s >= self._query_at_s):
-            self._query_at_s = now_s + QUIET_INTERVAL_S
+            self._query_at_s = now_s + IDLE_POLL_INTERVAL_S
             await self._query_own_member(pid)
             await self._query_quorum_resource()
         if self._report.restarts and context.is_up() and software_of(self._view, context.node).etcd == self._report:
@@ -93,12 +93,14 @@ class MemberVersionTask:
             binary = etcd_binary(self._context.settings.etcd)
             return binary, (found := binary.stat()).st_ino, found.st_ctime_ns
 
-        if (file := await in_thread(identify)) != self._file and (version := await in_thread(version_of, file[0])):
+        if (file := await in_thread(identify)) != self._file and (
+            version := await in_thread(read_binary_version, file[0])
+        ):
             self._file = file
             self._set_report(replace(self._report, installed=version))
 
     async def _query_own_member(self, pid: int) -> None:
-        client, endpoint = self._context.etcd_client, self._context.own_member_url()
+        client, endpoint = self._context.etcd_client, self._context.local_member_url()
         with contextlib.suppress(EtcdError):
             if endpoint and (await client.status(endpoint)).leader:
                 running, data = parse_versions((await client.http_get(endpoint, "/version")).encode())
@@ -120,7 +122,7 @@ class MemberVersionTask:
         No other node upgrades meanwhile.
         """
         context, view, report = self._context, self._view, self._report
-        has_member = bool(context.own_member_url())
+        has_member = bool(context.local_member_url())
         if self._file is None or (has_member and (pid != self._queried_pid or pid == self._restarted_pid)):
             return  # the versions are not known yet, or the member is restarting
         may_restart = (
@@ -134,7 +136,7 @@ class MemberVersionTask:
             and not (context.report is None or context.report.silent)
             and await self._do_others_respond()
         )
-        if may_restart and self._member.start_existing(context.own_spec(), context.nodes()):
+        if may_restart and self._member.start_existing(context.local_spec(), context.nodes()):
             log.info("upgrade", detail=f"the etcd member restarts with etcd {report.installed}")
             context.send_to_sentinel(RestartProcess("etcd"))
             self._restarted_pid = pid
@@ -153,5 +155,5 @@ class MemberVersionTask:
     async def _save(self) -> None:
         if self._context.is_up() and (known := etcd_versions(self._view)) != self._saved and known.data:
             with contextlib.suppress(OSError):  # a full disk is reported elsewhere
-                await in_thread(write_file, self._context.file_paths.etcd_versions, encode(known))
+                await in_thread(write_file_atomically, self._context.file_paths.etcd_versions, encode(known))
                 self._saved = known

@@ -11,7 +11,7 @@ from quorate.node.context import NodeContext
 from quorate.runtime.threads import in_thread
 
 
-class PortCheck:
+class PortConflictDetector:
     """Detects another program on a port of this node's etcd member."""
 
     def __init__(self, context: NodeContext) -> None:
@@ -26,14 +26,14 @@ class PortCheck:
         """Check whether another program listens on the etcd member's ports, and update `port` and `program`."""
         processes = self._context.processes
         process = processes.get("etcd", 0) if processes else -1  # -1: the sentinel has not reported yet
-        is_missing = not process and ((own := self._context.own_spec()).votes or own.vote_pending)
+        is_missing = not process and ((own := self._context.local_spec()).votes or own.vote_pending)
         found = (0, *await in_thread(self._find)) if is_missing else (process, 0, "")
         if found == self._last:
             self.port, self.program = found[1:]
         self._last = found
 
     def _find(self) -> tuple[int, str]:
-        own = self._context.own_spec()
+        own = self._context.local_spec()
         for port in (own.client_port, own.peer_port):
             if program := listening_program(own.fabric_address, port):
                 return port, program

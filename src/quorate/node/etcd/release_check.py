@@ -29,20 +29,20 @@ VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
 
 
-UNTESTED_VARIABLE: Final = "QUORATE_ALLOW_UNTESTED_ETCD"
-VERSION_VARIABLE: Final = "QUORATE_INSTALLED_ETCD"
+ALLOW_UNTESTED_ENV_VAR: Final = "QUORATE_ALLOW_UNTESTED_ETCD"
+ETCD_VERSION_ENV_VAR: Final = "QUORATE_INSTALLED_ETCD"
 """The variable in which `quorate node run` passes the checked version to the daemon. The flags of the first start
 depend on it."""
 
 
-class CheckedEtcd(LocalValue):
+class EtcdCheckResult(LocalValue):
     """The version of this machine's etcd (empty if unknown), and the problems that forbid its use."""
 
     version: str = ""
     problems: tuple[Problem, ...] = ()
 
 
-def missing_etcd(setting: str) -> Problem | None:
+def check_etcd_installed(setting: str) -> Problem | None:
     """Return a problem if this machine has no etcd. `setting` is the `etcd` setting of node.toml."""
     if setting:
         return None if os.access(setting, os.X_OK) else error("etcd_not_executable", where=setting, file=setting)
@@ -54,35 +54,35 @@ def missing_etcd(setting: str) -> Problem | None:
     return None
 
 
-def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEtcd:
+def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> EtcdCheckResult:
     """Check that etcd is installed, is writable only by root, and is an accepted release."""
-    if (missing := missing_etcd(settings.etcd)) is not None:
-        return CheckedEtcd(problems=() if may_be_missing else (missing,))
+    if (missing := check_etcd_installed(settings.etcd)) is not None:
+        return EtcdCheckResult(problems=() if may_be_missing else (missing,))
     binary = settings.etcd or str(find_binary(os.environ))
     if reason := writable_code_problem((binary,), str(Path.cwd())):
-        return CheckedEtcd(problems=(error("node_file_unsafe", where=binary, file=binary, reason=reason),))
+        return EtcdCheckResult(problems=(error("node_file_unsafe", where=binary, file=binary, reason=reason),))
     try:
         ended = ChildProgram(
             (binary, "--version"), timeout_s=VERSION_TIMEOUT_S, environment=etcd_environment(), is_urgent=True
         ).run_blocking()
     except OSError:
-        return CheckedEtcd(problems=(error("etcd_not_executable", where=binary, file=binary),))
+        return EtcdCheckResult(problems=(error("etcd_not_executable", where=binary, file=binary),))
     if ended.status is None:
-        return CheckedEtcd()  # a machine too busy to respond must still be able to start
+        return EtcdCheckResult()  # a machine too busy to respond must still be able to start
     text = ended.output.decode(errors="replace")
     if version := parse_version(text):
         why = check_version(version, untested=settings.allow_untested_etcd)
     else:
         why = f"this etcd does not report its release, but prints {text.partition(chr(10))[0][:80]!r}"
     refused = error("etcd_release_refused", where=binary, reason=why, accepted=ACCEPTED_RELEASES)
-    return CheckedEtcd(version, (refused,) if why else ())
+    return EtcdCheckResult(version, (refused,) if why else ())
 
 
-def check_etcd_of_node(file_paths: FilePaths, settings: Settings, name: str) -> CheckedEtcd:
+def check_etcd_of_node(file_paths: FilePaths, settings: Settings, name: str) -> EtcdCheckResult:
     """Run `check_etcd`, and also reject an unsafe upgrade or downgrade from the cluster's etcd versions."""
     found = check_etcd(settings)
     steps = version_change_problems(load_versions(file_paths.etcd_versions), name, found.version)
-    return CheckedEtcd(found.version, (*found.problems, *steps))
+    return EtcdCheckResult(found.version, (*found.problems, *steps))
 
 
 def load_versions(path: Path) -> EtcdVersions:
@@ -93,7 +93,7 @@ def load_versions(path: Path) -> EtcdVersions:
         return EtcdVersions()
 
 
-def version_of(binary: Path) -> str:
+def read_binary_version(binary: Path) -> str:
     """Return an etcd binary's version; empty if it reports none, or if non-root users can modify it."""
     return check_etcd(Settings(etcd=str(binary))).version
 
@@ -101,7 +101,7 @@ def version_of(binary: Path) -> str:
 def check_version(shown: str, *, untested: bool = False) -> str:
     """Return why this etcd release must not be used, or "" if it is accepted.
 
-    `untested` or `UNTESTED_VARIABLE` waives the last of these reasons:
+    `untested` or `ALLOW_UNTESTED_ENV_VAR` waives the last of these reasons:
 
     - before 3.4.20: a leader dropped ReadIndex requests early in its term, which blocked reads;
     - 3.4.20, 3.5.3 and 3.5.4: a single-member cluster could acknowledge a write and lose it in a crash (etcd issue
@@ -119,7 +119,7 @@ def check_version(shown: str, *, untested: bool = False) -> str:
         return f"etcd {shown} can damage data when it crashes under load"
     if version == (3, 5, 5):
         return f"etcd {shown} can damage data when it crashes during defragmentation"
-    if version >= (3, 7, 0) and not untested and os.environ.get(UNTESTED_VARIABLE) != "1":
+    if version >= (3, 7, 0) and not untested and os.environ.get(ALLOW_UNTESTED_ENV_VAR) != "1":
         return f"Quorate has not been tested with etcd {shown}; allow_untested_etcd in node.toml accepts it"
     return ""
 

@@ -26,14 +26,17 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.keys.node_certificate import issue_node_certificate
 from quorate.node.store_client import tls_context
 
-PAUSE_S: Final = 0.2
+MEMBER_LIST_POLL_INTERVAL_S: Final = 0.2
 
 PeerList = tuple[tuple[str, str], ...]
 """The name and the peer address of each member."""
 
 
 async def wait_for_stable_members(
-    fetch: Callable[[], Awaitable[tuple[Member, ...]]], needed: Iterable[str], *, pause_s: float = PAUSE_S
+    fetch: Callable[[], Awaitable[tuple[Member, ...]]],
+    needed: Iterable[str],
+    *,
+    pause_s: float = MEMBER_LIST_POLL_INTERVAL_S,
 ) -> tuple[Member, ...]:
     """Poll `fetch` until the member list is stable and has every needed peer URL, then return it.
 

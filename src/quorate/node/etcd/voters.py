@@ -36,7 +36,7 @@ from quorate.ports.store import StoreError
 CHECK_INTERVAL_S: Final = 0.2
 MAX_BACKOFF_S: Final = 1.6
 """The maximum of the exponential backoff between checks while the store does not respond."""
-IDLE_INTERVAL_S: Final = 5.0
+IDLE_POLL_INTERVAL_S: Final = 5.0
 """Seconds between checks of the votes while nothing changes.
 
 Each check adds an entry to every member's Raft log. So only the coordinator checks, unless the cluster has a quorum
@@ -67,7 +67,7 @@ class VoterTask:
             await context.defer_to_leases(unless=self._is_urgent)
             known = self._decision_inputs()
             busy = context.view.authority.pending_voters or context.view.quorum_spec.kind
-            is_due = (busy or context.leads()) and loop.time() >= checked_at + IDLE_INTERVAL_S
+            is_due = (busy or context.leads()) and loop.time() >= checked_at + IDLE_POLL_INTERVAL_S
             if known == checked and not (busy and self._unfinished()) and not is_due:
                 continue
             pause_s = min(2 * pause_s, MAX_BACKOFF_S)

@@ -26,14 +26,14 @@ if TYPE_CHECKING:
     from quorate.node.context import NodeContext
 
 CA_FILES: Final = ("node-ca.pem", "user-ca.pem")
-CA_WARN_DAYS: Final = MAX_VALIDITY_DAYS + 365
+CA_EXPIRY_WARNING_DAYS: Final = MAX_VALIDITY_DAYS + 365
 """The node warns if a CA expires in fewer days than this.
 
 The CA must outlive the user certificates that it has signed, plus one year to replace it."""
 CHECK_INTERVAL_S: Final = 60.0
 
 
-def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | None:
+def check_certificate_not_before(certificate: Path, node: str, now: dt.datetime) -> Problem | None:
     """Return a problem if the system clock is before the node certificate's notBefore date, else None.
 
     TLS connections to etcd then fail, and nothing else would report the cause.
@@ -74,7 +74,7 @@ class CertificateRenewalTask:
 
     async def check(self) -> None:
         """Renew the certificate if it expires soon or is not valid for an address of the node."""
-        spec = self._context.own_spec()
+        spec = self._context.local_spec()
         try:
             if not renewal_reason(self._certificate, certificate_names(spec), dt.datetime.now(dt.UTC)):
                 self.problem = self._ca_problem()
@@ -94,7 +94,7 @@ class CertificateRenewalTask:
         """Return a warning if a signing CA must be replaced. Raises OSError or ValueError if it is unreadable."""
         trusted = [split_pem_bundle((self._certificate.parent / name).read_text()) for name in CA_FILES]
         end = min(parse_pem(signs).expires_at for signs, *_ in trusted)
-        if (end - dt.datetime.now(dt.UTC)).days >= CA_WARN_DAYS:
+        if (end - dt.datetime.now(dt.UTC)).days >= CA_EXPIRY_WARNING_DAYS:
             return None
         return warning("authorities_expire", where="cluster", at=end.date())
 

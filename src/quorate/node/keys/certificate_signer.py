@@ -16,11 +16,11 @@ from quorate.model.cluster.enrolment import NodeCredentials
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.security.shared_keys import KeyRotationProgress, NodeKeys, split_pem_bundle
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.key_files import key_files, key_progress, read_keys
+from quorate.node.keys.key_files import key_file_contents, key_progress, read_keys
 from quorate.node.keys.node_certificate import issue_node_certificate
 
 
-def node_files(credentials: NodeCredentials, key: bytes) -> Mapping[str, bytes]:
+def build_pki_files(credentials: NodeCredentials, key: bytes) -> Mapping[str, bytes]:
     """Return the content of each file in a node's key directory, by file name.
 
     etcd and the API use the same key. The API's certificate file also contains the CA certificate, which a joining
@@ -32,7 +32,7 @@ def node_files(credentials: NodeCredentials, key: bytes) -> Mapping[str, bytes]:
         key_names.NODE_KEY_FILE: key,
         key_names.API_CERT_FILE: certificate + split_pem_bundle(credentials.keys.node_cas)[0].encode(),
         key_names.API_KEY_FILE: key,
-        **key_files(credentials.keys),
+        **key_file_contents(credentials.keys),
     }
 
 
@@ -99,7 +99,7 @@ class CertificateSigner:
         )
 
 
-def sign_for_cluster(pki_directory: Path, host_names: Iterable[str]) -> tuple[str, str]:
+def issue_cluster_certificate(pki_directory: Path, host_names: Iterable[str]) -> tuple[str, str]:
     """Issue a certificate for the cluster's virtual IP. Raises OSError.
 
     Return the certificate chain, including the CA, and the private key, both in PEM.

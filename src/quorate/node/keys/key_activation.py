@@ -12,13 +12,13 @@ from quorate.node.context import NodeContext
 from quorate.node.store_client import tls_context
 from quorate.wire import sentinel_channel as channel
 
-MEMBER_TIMEOUT_S: Final = 10.0
+MEMBER_RESTART_TIMEOUT_S: Final = 10.0
 """How long to wait for the node's etcd member to respond after its restart. It cannot respond while other voters are
 missing."""
-PAUSE_S: Final = 0.05
+RESTART_POLL_INTERVAL_S: Final = 0.05
 
 
-class KeyActivation:
+class KeyActivator:
     """Makes the processes of one node use new shared keys."""
 
     def __init__(
@@ -45,16 +45,18 @@ class KeyActivation:
         self._context.send_to_sentinel(channel.RestartProcess("etcd"))
         if previous:
             await self._wait_for_member(previous)
-        await self._restart_quorum_member(MEMBER_TIMEOUT_S)  # only now, so that two votes are never missing together
+        await self._restart_quorum_member(
+            MEMBER_RESTART_TIMEOUT_S
+        )  # only now, so that two votes are never missing together
 
     async def _wait_for_member(self, previous: int) -> None:
         """Wait until the restarted etcd member follows a leader. No other voter may restart before that."""
-        own_url = self._context.own_spec().client_url
+        own_url = self._context.local_spec().client_url
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(MEMBER_TIMEOUT_S):
+            async with asyncio.timeout(MEMBER_RESTART_TIMEOUT_S):
                 while True:
                     with contextlib.suppress(EtcdError):
                         status = await self._context.etcd_client.status(own_url)
                         if status.leader and self._context.processes.get("etcd", previous) != previous:
                             return
-                    await asyncio.sleep(PAUSE_S)
+                    await asyncio.sleep(RESTART_POLL_INTERVAL_S)

@@ -14,14 +14,14 @@ from quorate.files import key_names
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.security.shared_keys import KeyRotationProgress, NodeKeys, SharedKeys, split_pem_bundle
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.keys.node_certificate import issue_node_certificate
 
-PROGRESS_FILE: Final = "key_progress.json"
+ROTATION_STATUS_FILE: Final = "key_progress.json"
 """The file with the number of this node's last key rotation, and the last step that it completed."""
 PENDING_KEYS_FILE: Final = "coming.json"
 """The file with new keys that this node already accepts from others, but does not use yet."""
-INITIAL_PROGRESS: Final = KeyRotationProgress(number=1, step="done")
+INITIAL_ROTATION_STATUS: Final = KeyRotationProgress(number=1, step="done")
 """The progress recorded for the cluster's initial keys."""
 
 
@@ -47,7 +47,7 @@ def generate_keys(cluster_id: str, number: int) -> SharedKeys:
 def initial_keys(made: SharedKeys) -> NodeKeys:
     """Return the keys of a new cluster as its first node stores them."""
     return NodeKeys(
-        key_progress=INITIAL_PROGRESS,
+        key_progress=INITIAL_ROTATION_STATUS,
         node_cas=made.node_ca,
         node_ca_key=made.node_ca_key,
         user_cas=made.user_ca,
@@ -59,7 +59,11 @@ def initial_keys(made: SharedKeys) -> NodeKeys:
 
 def key_progress(pki_directory: Path) -> KeyRotationProgress:
     """Return the number and last completed step of this node's key rotation. Raises OSError and CorruptData."""
-    return decode((pki_directory / PROGRESS_FILE).read_bytes(), KeyRotationProgress, str(pki_directory / PROGRESS_FILE))
+    return decode(
+        (pki_directory / ROTATION_STATUS_FILE).read_bytes(),
+        KeyRotationProgress,
+        str(pki_directory / ROTATION_STATUS_FILE),
+    )
 
 
 def read_keys(directory: Path) -> NodeKeys:
@@ -80,7 +84,7 @@ def read_keys(directory: Path) -> NodeKeys:
     )
 
 
-def key_files(held: NodeKeys) -> dict[str, bytes]:
+def key_file_contents(held: NodeKeys) -> dict[str, bytes]:
     """Return the content of every file with shared keys, by file name."""
     files = {
         # The last step moves the previous CAs from NODE_CA_CERT_FILE to USER_CA_CERT_FILE. If it is interrupted between the two files,
@@ -93,7 +97,7 @@ def key_files(held: NodeKeys) -> dict[str, bytes]:
         key_names.SECRETS_KEY_FILE: held.secret_keys.encode(),
     }
     coming = {PENDING_KEYS_FILE: encode(held.coming)} if held.coming is not None else {}
-    return {**files, **coming, PROGRESS_FILE: encode(held.key_progress)}  # written last: it commits the step
+    return {**files, **coming, ROTATION_STATUS_FILE: encode(held.key_progress)}  # written last: it commits the step
 
 
 def accept_new_keys(held: NodeKeys, new: SharedKeys) -> NodeKeys:
@@ -165,12 +169,12 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
     files = {
         key_names.API_CERT_FILE: certificate + ca.certificate,
         key_names.NODE_CERT_FILE: certificate,
-        **key_files(held),
+        **key_file_contents(held),
     }
     for name, content in files.items():
         path = directory / name
         if not path.exists() or path.read_bytes() != content:
-            write_file(path, content, mode=0o644 if name.endswith(".pem") else 0o600)
+            write_file_atomically(path, content, mode=0o644 if name.endswith(".pem") else 0o600)
     if held.coming is None:
         (directory / PENDING_KEYS_FILE).unlink(missing_ok=True)
 

@@ -47,25 +47,25 @@ from quorate.runtime.threads import in_thread
 from quorate.schema.cluster import KeysResponse
 
 CHECK_INTERVAL_S: Final = 0.3
-STORE_SILENCE_S: Final = 3.0
+STORE_UNRESPONSIVE_AFTER_S: Final = 3.0
 """After the store has not responded for this long, the node requests newer keys from other nodes."""
 MAX_QUERIED_NODES: Final = 5
 """The maximum number of nodes from which keys are requested concurrently."""
-FETCH_INTERVAL_S: Final = 2.0
+KEY_FETCH_INTERVAL_S: Final = 2.0
 """Seconds between requests for newer keys."""
-FETCH_ANYWAY_EVERY: Final = 10
+CHECKS_PER_FALLBACK_FETCH: Final = 10
 """A node that receives heartbeats from most peers requests keys only once in this many checks, to save handshakes.
 
 Its keys are most likely the newest. But a majority of the voters can be a minority of the nodes."""
-ABSENT_POLL_S: Final = 5.0
+DOWN_NODE_POLL_INTERVAL_S: Final = 5.0
 """Seconds between requests for newer keys to the nodes that are down."""
 RESPONSE_TTL_S: Final = 6.0
 """How long a node's response stays valid. Its keys change during a replacement."""
-STARTUP_TIMEOUT_S: Final = 1.5
+STARTUP_FETCH_TIMEOUT_S: Final = 1.5
 """How long a starting node waits for the other nodes' responses before it takes part."""
 
 
-class KeyReplacementTask:
+class KeyRotationTask:
     """A background task that performs this node's part of rotating the cluster's shared keys."""
 
     def __init__(
@@ -108,19 +108,19 @@ class KeyReplacementTask:
             contextlib.suppress(OSError, ValueError, CorruptData),
         ):
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(STARTUP_TIMEOUT_S):
+                async with asyncio.timeout(STARTUP_FETCH_TIMEOUT_S):
                     await self._query_others()
             await self._take_newer(store_works=False)  # no timeout: all processes must get the same keys
         self._on_ready()
         while True:
-            silent = self._context.cache_age_s() >= STORE_SILENCE_S
+            silent = self._context.cache_age_s() >= STORE_UNRESPONSIVE_AFTER_S
             try:
-                await self.check(silent=silent)
+                await self.check(store_unresponsive=silent)
             except StoreError:
                 pass  # the next check tries again
             except (OSError, ValueError, CorruptData) as problem:
                 log.retry("shared keys", detail=f"the shared keys cannot be replaced: {problem}")
-            await self._context.wait_for_next_check(FETCH_INTERVAL_S if silent else CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(KEY_FETCH_INTERVAL_S if silent else CHECK_INTERVAL_S)
 
     async def poll_absent_nodes(self) -> None:
         """Periodically request newer keys from the nodes that are marked down. Never returns.
@@ -128,7 +128,7 @@ class KeyReplacementTask:
         This is a separate loop because such a node can take many seconds to respond, which must not delay a rotation.
         """
         while True:
-            await asyncio.sleep(ABSENT_POLL_S)
+            await asyncio.sleep(DOWN_NODE_POLL_INTERVAL_S)
             with contextlib.suppress(OSError, ValueError, CorruptData):
                 await self.check_absent_nodes()
 
@@ -140,22 +140,22 @@ class KeyReplacementTask:
         absent = [spec.node for spec in self._context.nodes() if spec.node not in self._view.authority.up()]
         # The keys of a minority would only cause a warning, and that of one node is enough.
         if absent and self._view.nodes and (2 * len(absent) >= len(self._view.nodes) or self._context.leads()):
-            await self._fetch(absent, store_works=True)
+            await self._fetch_newer_keys(absent, store_works=True)
 
-    async def check(self, *, silent: bool) -> None:
+    async def check(self, *, store_unresponsive: bool) -> None:
         """Perform this node's next key rotation step, or fetch newer keys from peers if etcd is unresponsive.
 
         Raises StoreError, OSError and CorruptData.
         """
-        if silent:
+        if store_unresponsive:
             self._silent_checks += 1
             heard = {one.peer.node for one in self._context.heard() if not one.silent}
-            if 2 * len(heard) < len(self._context.nodes()) or self._silent_checks % FETCH_ANYWAY_EVERY == 0:
-                await self._fetch()
+            if 2 * len(heard) < len(self._context.nodes()) or self._silent_checks % CHECKS_PER_FALLBACK_FETCH == 0:
+                await self._fetch_newer_keys()
             return
         if self._context.leads():
             await self._record_next_step()
-        await self._take_own_step()
+        await self._run_local_rotation_step()
 
     async def _record_next_step(self) -> None:
         known = self._view.key_change
@@ -170,7 +170,7 @@ class KeyReplacementTask:
             if next_change.step == "done":
                 log.info("shared keys", detail=f"the shared keys were replaced (number {next_change.number})")
 
-    async def _take_own_step(self) -> None:
+    async def _run_local_rotation_step(self) -> None:
         known, member = self._view.key_change, self._view.authority.up().get(self._node)
         if known is None or member is None or not self._context.is_up():
             return  # a cloned machine must not take the node's step
@@ -227,7 +227,7 @@ class KeyReplacementTask:
     async def _keys_after_step(self, held: NodeKeys, change: KeyRotation) -> NodeKeys | None:
         """Return this node's keys after the next rotation step, or None if the new keys cannot be fetched."""
         if change.step == "accept":
-            new = await self._new_keys(held, change)
+            new = await self._fetch_or_generate_keys(held, change)
             return key_files.accept_new_keys(held, new) if new is not None else None
         if held.key_progress.number != change.number:  # this node was off when the others accepted the new keys
             return _newest(
@@ -235,7 +235,7 @@ class KeyReplacementTask:
             )
         return key_files.use_new_keys(held) if change.step == "send" else key_files.reject_old_keys(held)
 
-    async def _new_keys(self, held: NodeKeys, change: KeyRotation) -> SharedKeys | None:
+    async def _fetch_or_generate_keys(self, held: NodeKeys, change: KeyRotation) -> SharedKeys | None:
         if held.coming is not None and held.coming.number == change.number:
             return held.coming  # this node got the new keys before its restart
         nodes_with_keys = [
@@ -289,7 +289,7 @@ class KeyReplacementTask:
             self._responses[spec.node] = boot_time_s(), response.held
         return response
 
-    async def _fetch(self, wanted: Iterable[int] | None = None, *, store_works: bool = False) -> None:
+    async def _fetch_newer_keys(self, wanted: Iterable[int] | None = None, *, store_works: bool = False) -> None:
         if await self._query_others(wanted):
             await self._take_newer(store_works=store_works)
 

@@ -15,13 +15,13 @@ from quorate.model.text.formatting import pluralize
 if TYPE_CHECKING:
     from quorate.adapters.pki import CertificateAndKey
 
-LOCAL_NAMES: Final = ("127.0.0.1", "localhost")
-RENEW_DAYS: Final = 60
+LOOPBACK_NAMES: Final = ("127.0.0.1", "localhost")
+RENEW_BEFORE_EXPIRY_DAYS: Final = 60
 
 
 def certificate_names(node: NodeSpec) -> tuple[str, ...]:
     """Return all addresses and names of the node. The node's certificate must be valid for each of them."""
-    return (node.fabric_address, *node.addresses.values(), *LOCAL_NAMES, node.name)
+    return (node.fabric_address, *node.addresses.values(), *LOOPBACK_NAMES, node.name)
 
 
 def issue_node_certificate(ca: CertificateAndKey, request: bytes, node: NodeSpec) -> bytes:
@@ -44,7 +44,7 @@ def renewal_reason(certificate: Path, names: Iterable[str], now: dt.datetime) ->
     """
     read = parse_pem(certificate.read_text())
     days = (read.expires_at - now).days
-    if days < RENEW_DAYS:
+    if days < RENEW_BEFORE_EXPIRY_DAYS:
         return f"it expires in {pluralize(days, 'day')}" if days >= 0 else "it has expired"
     missing = sorted(address_or_name for address_or_name in set(names) - {""} if not read.is_valid_for(address_or_name))
     return f"it is not valid for {', '.join(missing)}" if missing else ""

@@ -10,7 +10,7 @@ import datetime as dt
 from quorate.adapters import pki
 from quorate.files import key_names
 from quorate.model.problems import Refused, error
-from quorate.node.config.identity import load_identity, load_saved_cluster, write_file
+from quorate.node.config.identity import load_identity, load_saved_cluster, write_file_atomically
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.node_certificate import certificate_names, issue_node_certificate, renewal_reason
 
@@ -35,8 +35,8 @@ def renew_certificate(file_paths: FilePaths, *, always: bool) -> str:
             ca = pki.load_ca(file_paths.pki, key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE)
             request = pki.create_csr((file_paths.pki / key_names.NODE_KEY_FILE).read_bytes(), spec.name)
             renewed = issue_node_certificate(ca, request, spec)
-            write_file(file_paths.pki / key_names.API_CERT_FILE, renewed + ca.certificate, mode=0o644)
-            write_file(file_paths.pki / key_names.NODE_CERT_FILE, renewed, mode=0o644)
+            write_file_atomically(file_paths.pki / key_names.API_CERT_FILE, renewed + ca.certificate, mode=0o644)
+            write_file_atomically(file_paths.pki / key_names.NODE_CERT_FILE, renewed, mode=0o644)
     except (OSError, ValueError) as problem:
         where = str(file_paths.pki)
         raise Refused([error("certificate_not_renewed", where=where, folder=where, problem=problem)]) from problem

@@ -11,7 +11,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.ports.light_witness import LightWitness, WitnessLost
 from quorate.runtime.threads import in_thread
 
-CHECK_TIMEOUT_S = 10.0
+WITNESS_CHECK_TIMEOUT_S = 10.0
 
 
 async def open_witness(
@@ -25,7 +25,7 @@ async def open_witness(
     return await in_thread(open_light_witness, kind, path, cluster, credentials=credentials, timeout_s=timeout_s)
 
 
-def light_kind(spec: QuorumSpec) -> LightWitnessKind | None:
+def light_witness_kind(spec: QuorumSpec) -> LightWitnessKind | None:
     """Return the kind of the cluster's light witness, or None if it has none."""
     match spec.kind:
         case "share" | "s3" | "azure":
@@ -39,7 +39,7 @@ async def light_witness_problems(
 ) -> tuple[Problem, ...]:
     """Validate a file share or object store for use as this cluster's light witness. Return all problems."""
     try:
-        witness = await open_witness(file_paths, kind, path, cluster, CHECK_TIMEOUT_S)
+        witness = await open_witness(file_paths, kind, path, cluster, WITNESS_CHECK_TIMEOUT_S)
         found = await witness.check()
         record = None if found else await witness.read()
     except Refused as refused:

@@ -22,10 +22,10 @@ from quorate.model.quorum.configuration import QuorumStorageStatus
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.quorum.light_state import LightStateFile
+from quorate.node.quorum.light_state import LightWitnessStateFile
 from quorate.node.store_client import tls_context
 
-STATUS_TIMEOUT_S: Final = 0.3
+ETCD_STATUS_TIMEOUT_S: Final = 0.3
 
 
 class MemberPair(LocalValue):
@@ -56,7 +56,7 @@ class MemberPair(LocalValue):
         return (self.own.id if self.own else 0, self.other.id if self.other else 0)
 
 
-class LightMembers:
+class MemberPairManager:
     """Queries and changes the etcd membership of a two-node cluster with a light witness."""
 
     def __init__(self, context: NodeContext) -> None:
@@ -71,15 +71,15 @@ class LightMembers:
             await self._peers.aclose()
             self._peers = None
 
-    async def read_pair(self, state_file: LightStateFile) -> MemberPair | None:
+    async def read_pair(self, state_file: LightWitnessStateFile) -> MemberPair | None:
         """Query the local etcd member for both nodes' members. Return None if it does not respond.
 
         Raises OSError if the member's ID cannot be saved.
         """
-        own = self._context.own_spec()
+        own = self._context.local_spec()
         status: StatusResponse | None = None
         with contextlib.suppress(EtcdError):
-            status = await self._context.etcd_client.status(own.client_url, timeout_s=STATUS_TIMEOUT_S)
+            status = await self._context.etcd_client.status(own.client_url, timeout_s=ETCD_STATUS_TIMEOUT_S)
         if status is not None:
             await state_file.record_member(status.header.member_id)
         self._peers = self._peers or PeerClient(tls_context(self._context.file_paths.pki))
@@ -94,7 +94,7 @@ class LightMembers:
         has_leader, revision = (status.leader != 0, status.header.revision) if status is not None else (False, 0)
         return MemberPair(has_leader, revision, mine, other, spec)
 
-    async def remove(self, other: Member, spec: NodeSpec, state_file: LightStateFile) -> None:
+    async def remove(self, other: Member, spec: NodeSpec, state_file: LightWitnessStateFile) -> None:
         """Perform the next step of removing the peer's etcd member, so that this node can continue alone.
 
         The removal is first saved on this node's disk, then recorded as pending in the store, and then requested from
@@ -116,7 +116,7 @@ class LightMembers:
             "light witness", detail=f"{with_node_prefix(spec.name)} has no vote for now: this node continues alone"
         )
 
-    async def write_with_both(self, pair: MemberPair, status: QuorumStorageStatus | None, *, needed: bool) -> None:
+    async def write_barrier(self, pair: MemberPair, status: QuorumStorageStatus | None, *, needed: bool) -> None:
         """Write `status` to etcd as a barrier: while both members vote, its commit proves that both are in sync."""
         context = self._context
         member = context.view.authority.up().get(context.node)
@@ -137,7 +137,7 @@ class LightMembers:
     def is_confirmed(self, pair: MemberPair) -> bool:
         """Return True if both etcd members are known to be in sync, and no membership change is pending.
 
-        That is known once the barrier of `write_with_both` is committed and the local member has applied it.
+        That is known once the barrier of `write_barrier` is committed and the local member has applied it.
         """
         needed = self._written_with_both
         if needed is None or pair.voters != "both" or self._context.view.authority.pending_voters:

@@ -19,10 +19,10 @@ from quorate.model.quorum.light_witness import (
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.quorum.light_config import open_witness
-from quorate.node.quorum.light_state import LightStateFile
+from quorate.node.quorum.light_state import LightWitnessStateFile
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
-TIMEOUT_S: Final = 5.0
+WITNESS_REQUEST_TIMEOUT_S: Final = 5.0
 
 
 class LightWitnessClient:
@@ -39,11 +39,11 @@ class LightWitnessClient:
         """The record with which this node won the right to continue alone. None until the witness has confirmed it."""
         self._context = context
         self._witness: LightWitness | None = None
-        self._state_file: LightStateFile | None = None
+        self._state_file: LightWitnessStateFile | None = None
         self._location = ("", "")
 
     @property
-    def state_file(self) -> LightStateFile:
+    def state_file(self) -> LightWitnessStateFile:
         """This node's persistent state for the light witness. Available only after `open`."""
         assert self._state_file is not None
         return self._state_file
@@ -57,10 +57,10 @@ class LightWitnessClient:
         """Use the light witness at the given path from now on. Raises Refused, CorruptData, OSError."""
         if self._witness is None or (kind, path) != self._location:
             self.close()
-            self._state_file = LightStateFile(self._context.file_paths.light_state)
+            self._state_file = LightWitnessStateFile(self._context.file_paths.light_state)
             await self._state_file.select_witness(kind, path)
             cluster = self._context.identity.cluster_id
-            self._witness = await open_witness(self._context.file_paths, kind, path, cluster, TIMEOUT_S)
+            self._witness = await open_witness(self._context.file_paths, kind, path, cluster, WITNESS_REQUEST_TIMEOUT_S)
             self._location = (kind, path)
 
     async def read(self) -> None:
@@ -113,7 +113,7 @@ class LightWitnessClient:
             return RECORD_LOST_MESSAGE if self.state_file.state.seen else ""
         return RECORD_ROLLED_BACK_MESSAGE if self.record.generation < self.state_file.state.seen else ""
 
-    def names_another(self) -> bool:
+    def is_held_by_peer(self) -> bool:
         """Return True if the light witness's record allows only another node to continue alone."""
         return (
             self.reached

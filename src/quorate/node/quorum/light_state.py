@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import Final
 
 from quorate.model.base import Value, decode, encode, replace
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.runtime.disk_work import DiskExecutor
 
-TIMEOUT_S: Final = 5.0
+DISK_IO_TIMEOUT_S: Final = 5.0
 
 
-class LightState(Value, frozen=True, kw_only=True):
+class LightWitnessState(Value, frozen=True, kw_only=True):
     """This node's persistent state for the light witness.
 
     `kind` and `path` locate the witness. `seen` is the highest generation of its record that this node has seen.
@@ -34,7 +34,7 @@ class LightState(Value, frozen=True, kw_only=True):
     According to its own data, this node's member may then be the only voter."""
 
 
-class LightStateFile:
+class LightWitnessStateFile:
     """Keeps this node's light witness state on disk.
 
     The state is written before any action that depends on it. If the write fails, the methods raise OSError or
@@ -47,16 +47,16 @@ class LightStateFile:
         Raises CorruptData if the file is corrupt, because a rollback of the light witness could then go undetected.
         """
         self._path = path
-        self._disk = DiskExecutor(f"the disk of {path}", TIMEOUT_S)
+        self._disk = DiskExecutor(f"the disk of {path}", DISK_IO_TIMEOUT_S)
         try:
-            self.state = decode(path.read_bytes(), LightState, str(path))
+            self.state = decode(path.read_bytes(), LightWitnessState, str(path))
         except FileNotFoundError:
-            self.state = LightState()
+            self.state = LightWitnessState()
 
     async def select_witness(self, kind: str, path: str) -> None:
         """Select the light witness at `path`, and discard the state of any other witness."""
         if (self.state.kind, self.state.path) != (kind, path):
-            await self._write(LightState(kind=kind, path=path))
+            await self._write(LightWitnessState(kind=kind, path=path))
 
     async def record_generation(self, generation: int) -> None:
         """Persist the highest generation number of the light witness's record that this node has observed."""
@@ -81,6 +81,6 @@ class LightStateFile:
         if member != self.state.removing:
             await self._write(replace(self.state, removing=member))
 
-    async def _write(self, state: LightState) -> None:
-        await self._disk.run(lambda: write_file(self._path, encode(state)))
+    async def _write(self, state: LightWitnessState) -> None:
+        await self._disk.run(lambda: write_file_atomically(self._path, encode(state)))
         self.state = state

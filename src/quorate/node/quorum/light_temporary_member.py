@@ -27,25 +27,25 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 from quorate.wire import sentinel_channel as channel
 
-PROCESS: Final = "temporary-member"
-LISTED_TIMEOUT_S: Final = 5.0
+PROCESS_NAME: Final = "temporary-member"
+MEMBER_LIST_TIMEOUT_S: Final = 5.0
 
 
-class LightTemporaryMember:
+class TemporaryMemberRunner:
     """Runs an empty etcd member in place of the lost peer's, so that a two-node cluster regains quorum."""
 
     def __init__(self, context: NodeContext) -> None:
         self.replaced_node: NodeSpec | None = None
         self.since = 0.0
         self._context = context
-        self._directory = context.file_paths.run / PROCESS
+        self._directory = context.file_paths.run / PROCESS_NAME
         self._stopped = False
 
     @property
     def is_stopped(self) -> bool:
         """True if no temporary etcd member runs, and its IP address has been removed from this machine."""
         processes = self._context.processes
-        return self._stopped and self.replaced_node is None and bool(processes) and PROCESS not in processes
+        return self._stopped and self.replaced_node is None and bool(processes) and PROCESS_NAME not in processes
 
     async def start(self, other: NodeSpec) -> str:
         """Start a temporary etcd member in place of the peer's. Return an error message, or "" on success.
@@ -53,8 +53,8 @@ class LightTemporaryMember:
         If this method raises, call `stop` until `is_stopped` is True, and start again.
         """
         context = self._context
-        own = context.own_spec()
-        members = await fetch_members(context.file_paths, own, (own.peer_url, other.peer_url), LISTED_TIMEOUT_S)
+        own = context.local_spec()
+        members = await fetch_members(context.file_paths, own, (own.peer_url, other.peer_url), MEMBER_LIST_TIMEOUT_S)
         if not members:
             return "this node's etcd member does not list both voters"
         self._stopped = False
@@ -72,7 +72,7 @@ class LightTemporaryMember:
         settings = replace(settings, peers_from_anywhere=True)
         self._set_address(other, owned=True)
         argv = etcd_launch_command(settings, etcd_binary(context.settings.etcd), context.installed_etcd)
-        context.send_to_sentinel(channel.RunProcess(PROCESS, argv))
+        context.send_to_sentinel(channel.RunProcess(PROCESS_NAME, argv))
         self.replaced_node, self.since = other, boot_time_s()
         return ""
 
@@ -82,8 +82,8 @@ class LightTemporaryMember:
         Its directory and IP address are removed once the sentinel has reported that the process has exited.
         """
         context = self._context
-        context.send_to_sentinel(channel.EndProcess(PROCESS))
-        if not context.processes or PROCESS in context.processes:
+        context.send_to_sentinel(channel.EndProcess(PROCESS_NAME))
+        if not context.processes or PROCESS_NAME in context.processes:
             return  # the next call checks again
         if self._directory.exists():
             for spec in context.nodes():

@@ -33,10 +33,10 @@ from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.quorum.light_config import light_kind
-from quorate.node.quorum.light_members import LightMembers, MemberPair
+from quorate.node.quorum.light_config import light_witness_kind
+from quorate.node.quorum.light_members import MemberPair, MemberPairManager
 from quorate.node.quorum.light_record import LightWitnessClient
-from quorate.node.quorum.light_temporary_member import LightTemporaryMember
+from quorate.node.quorum.light_temporary_member import TemporaryMemberRunner
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
@@ -45,10 +45,10 @@ from quorate.runtime.disk_work import DiskNotResponding
 VOTE_REMOVAL_TIMEOUT_S: Final = 10.0
 """Seconds to wait until the other node has removed this node's vote. etcd may need 5 s to remove a vote."""
 CHECK_INTERVAL_S: Final = 1.0
-FAST_INTERVAL_S: Final = 0.2
-START_GRACE_S: Final = 3.0
+FAST_POLL_INTERVAL_S: Final = 0.2
+STARTUP_GRACE_PERIOD_S: Final = 3.0
 """The grace period after startup in which nodes that start together find each other."""
-NO_GROUPS_DELAY_S: Final = 1.5
+IDLE_NODE_CLAIM_DELAY_S: Final = 1.5
 """How much longer a node without groups waits before it tries to continue alone."""
 LEADERLESS_TIMEOUT_S: Final = 15.0
 """Seconds without an etcd leader after which this node may continue alone, although it still hears the other node.
@@ -57,7 +57,7 @@ In that case the other node's etcd member has failed, but not the node itself.""
 ELECTION_TIMEOUT_S: Final = 60.0
 """If etcd has no leader after this many seconds, the temporary member is restarted."""
 
-EXPECTED_ERRORS: Final = (
+RETRYABLE_ERRORS: Final = (
     EtcdError,
     StoreError,
     PeerUnreachable,
@@ -75,13 +75,13 @@ class LightWitnessTask:
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._access = LightWitnessClient(context)
-        self._members = LightMembers(context)
-        self._temporary_member = LightTemporaryMember(context)
+        self._members = MemberPairManager(context)
+        self._temporary_member = TemporaryMemberRunner(context)
         self._why = ""
         """Why this node would not continue alone, or why the last step failed."""
         self._has_no_leader = False
         self.has_forbidden_start = False
-        self._led_at = boot_time_s() + START_GRACE_S
+        self._led_at = boot_time_s() + STARTUP_GRACE_PERIOD_S
         self._heard_at = self._led_at
         self._last_report: QuorumStorageStatus | None = None
 
@@ -92,7 +92,7 @@ class LightWitnessTask:
 
         Some etcd membership changes must wait until this returns "".
         """
-        if light_kind(self._context.quorum_spec) is None or (
+        if light_witness_kind(self._context.quorum_spec) is None or (
             self._context.quorum_spec.model != "light_witness" and is_witness_unused(self._context.view)
         ):
             return ""
@@ -125,7 +125,7 @@ class LightWitnessTask:
         can happen after a forced start. If the witness does not respond, the start is allowed: the survivor of a
         failure must be able to restart.
         """
-        kind = light_kind(self._context.quorum_spec)
+        kind = light_witness_kind(self._context.quorum_spec)
         if kind is None:
             return False
         try:
@@ -135,7 +135,7 @@ class LightWitnessTask:
             log.warning("light witness", detail=f"the record could not be read before the start: {problem}")
             return False
         sole = not any(spec.votes for spec in self._context.nodes() if spec.node != self._context.node)
-        if self._access.names_another() and (sole or self._access.state_file.state.alone):
+        if self._access.is_held_by_peer() and (sole or self._access.state_file.state.alone):
             detail = "the etcd member is not started: only this node votes, but the record names the other node"
             log.warning("light witness", detail=detail)
             self.has_forbidden_start = True
@@ -149,8 +149,8 @@ class LightWitnessTask:
             while True:
                 try:
                     pause_s = await self._step()
-                except EXPECTED_ERRORS as problem:
-                    pause_s = FAST_INTERVAL_S
+                except RETRYABLE_ERRORS as problem:
+                    pause_s = FAST_POLL_INTERVAL_S
                     self._set_reason(f"the last attempt failed: {problem}")
                 await asyncio.sleep(pause_s)
         finally:
@@ -166,10 +166,10 @@ class LightWitnessTask:
             self._context.saved_cluster_file.flush()
         )  # after a restart, this node must know the witness that it has used
         spec, temporary_member = self._context.quorum_spec, self._temporary_member
-        kind = light_kind(spec)
+        kind = light_witness_kind(spec)
         if not temporary_member.is_stopped and (temporary_member.replaced_node is None or kind is None):
             await temporary_member.stop()  # left by a previous daemon, or still exiting
-            return FAST_INTERVAL_S
+            return FAST_POLL_INTERVAL_S
         if kind is None:
             self._access.close()
             self._why = ""
@@ -182,19 +182,19 @@ class LightWitnessTask:
         if pair is None:
             self._set_reason("this node's etcd member does not respond")
             await self._report("")
-            return FAST_INTERVAL_S if self._context.own_spec().votes else CHECK_INTERVAL_S
+            return FAST_POLL_INTERVAL_S if self._context.local_spec().votes else CHECK_INTERVAL_S
         self._led_at = max(self._led_at, now) if pair.has_leader else self._led_at
-        if pair.spec is not None and self._context.hears(pair.spec.node):
+        if pair.spec is not None and self._context.receives_heartbeats_from(pair.spec.node):
             self._heard_at = max(self._heard_at, now)
         if temporary_member.replaced_node is not None:
             await self._check_temporary_member(pair, now)
-            return FAST_INTERVAL_S
+            return FAST_POLL_INTERVAL_S
         settled = await self._act(pair, now)
         await self._report(f"{pair.own.id:x}" if pair.own is not None else "")
         is_reported = (
             self._last_report is not None and self._context.view.quorum_status(self._context.node) == self._last_report
         )
-        return CHECK_INTERVAL_S if settled and is_reported else FAST_INTERVAL_S
+        return CHECK_INTERVAL_S if settled and is_reported else FAST_POLL_INTERVAL_S
 
     async def _act(self, pair: MemberPair, now: float) -> bool:
         """Execute the next light witness decision. Return True if there is none and etcd has a leader."""
@@ -217,9 +217,11 @@ class LightWitnessTask:
         needed = (
             pair.has_leader and witness_inputs.wanted != HOLDER_CLOSED and holder in {self._context.node, HOLDER_CLOSED}
         )
-        await self._members.write_with_both(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
+        await self._members.write_barrier(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
         step = light_witness_step(
-            witness_inputs, ArbitrationDelays(self._context.timings.suspicion_s, NO_GROUPS_DELAY_S), access.won_record
+            witness_inputs,
+            ArbitrationDelays(self._context.timings.suspicion_s, IDLE_NODE_CLAIM_DELAY_S),
+            access.won_record,
         )
         match step:
             case ReplaceWitnessRecord(holder=wanted):
@@ -269,7 +271,9 @@ class LightWitnessTask:
             silent_s=self._silent_s(now),
             head_start=not other or has_head_start(context.view, context.node, other),
             voters=pair.voters,
-            applied=bool(other) and self._context.hears(other) and self._members.has_applied_vote(pair),
+            applied=bool(other)
+            and self._context.receives_heartbeats_from(other)
+            and self._members.has_applied_vote(pair),
             confirmed=self._members.is_confirmed(pair),
             wanted=context.node if begun else desired_record_holder(context.view, context.node, other),
             coordinates=context.leads(),

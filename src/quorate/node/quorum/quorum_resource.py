@@ -31,7 +31,7 @@ from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary
 from quorate.node.log import log
-from quorate.node.quorum.witness_check import WitnessCheck
+from quorate.node.quorum.witness_check import WitnessHostMonitor
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -40,15 +40,15 @@ from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.quorum_channel import DATA_DIRECTORY, StorageOrder, StorageProcessStatus
 
-HAND_OVER_TIMEOUT_S: Final = 3.0
+STORAGE_HANDOVER_TIMEOUT_S: Final = 3.0
 """Seconds to wait until another node controls the quorum storage.
 
 Another node sees within a heartbeat that the storage is free, and starts its member in a fraction of a second.
 """
-PROGRESS_INTERVAL_S: Final = 1.0
+LOG_POSITION_POLL_INTERVAL_S: Final = 1.0
 """Seconds between two requests for the log position of the quorum resource's member."""
-CONNECTION_RETRY_S: Final = 0.05
-IDLE_INTERVAL_S: Final = 0.5
+RECONNECT_INTERVAL_S: Final = 0.05
+IDLE_POLL_INTERVAL_S: Final = 0.5
 """Seconds between checks of the configuration while there is no quorum resource."""
 
 
@@ -98,7 +98,7 @@ class QuorumStorageConnection:
                     self._writer.close()
                     self._writer, self.storage_status = None, None
                     self._changed()
-            await asyncio.sleep(CONNECTION_RETRY_S)
+            await asyncio.sleep(RECONNECT_INTERVAL_S)
 
 
 class QuorumResourceTask:
@@ -117,7 +117,7 @@ class QuorumResourceTask:
         self._progress_at = 0.0
         self._leaving = False
         self._cached_ca_digest = ""
-        self.witness = WitnessCheck(context.file_paths)
+        self.witness = WitnessHostMonitor(context.file_paths)
 
     @property
     def storage_status(self) -> StorageProcessStatus:
@@ -144,7 +144,7 @@ class QuorumResourceTask:
                 await self._poll_progress()
                 self._woken.clear()
                 if self._running is None and not self._context.quorum_spec.kind:
-                    await self._context.wait_for_next_check(IDLE_INTERVAL_S)
+                    await self._context.wait_for_next_check(IDLE_POLL_INTERVAL_S)
                     continue
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(self._context.timings.heartbeat_s):
@@ -154,7 +154,7 @@ class QuorumResourceTask:
             if self._running is not None:
                 self._running.cancel()
 
-    async def hand_over(self, timeout_s: float = HAND_OVER_TIMEOUT_S) -> None:
+    async def hand_over(self, timeout_s: float = STORAGE_HANDOVER_TIMEOUT_S) -> None:
         """Release the quorum storage because this node is leaving, and wait until another node controls it."""
         self._leaving = True
         others = self._context.view.authority.up().keys() - {self._context.node}
@@ -184,10 +184,10 @@ class QuorumResourceTask:
                         is_new = self.storage_status.authorities == self._cached_ca_digest
                         if is_new and (await self._context.etcd_client.status(self._member_url())).leader:
                             return
-                    await asyncio.sleep(CONNECTION_RETRY_S)
+                    await asyncio.sleep(RECONNECT_INTERVAL_S)
 
     def _member_url(self) -> str:
-        own = self._context.own_spec()
+        own = self._context.local_spec()
         return f"https://{own.fabric_address}:{own.quorum_client_port}"
 
     def _ca_digest(self) -> str:
@@ -215,7 +215,7 @@ class QuorumResourceTask:
             self._stop_storage_process()
             return
         lease_held = report is not None and report.lease_until > now
-        own = context.own_spec()
+        own = context.local_spec()
         alone = spec.model == "disk_only" or not any(node.votes for node in context.nodes())
         mode = desired_control_mode(
             here=spec.model in QUORUM_RESOURCE_MODELS or bool(spec.votes or spec.vote_pending),
@@ -331,7 +331,7 @@ class QuorumResourceTask:
         context = self._context
         if not self.storage_status.runs or boot_time_s() < self._progress_at:
             return
-        self._progress_at = boot_time_s() + PROGRESS_INTERVAL_S
+        self._progress_at = boot_time_s() + LOG_POSITION_POLL_INTERVAL_S
         try:
             status = await context.etcd_client.status(self._member_url(), timeout_s=context.timings.heartbeat_s)
         except EtcdError:

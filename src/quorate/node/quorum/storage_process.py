@@ -36,7 +36,7 @@ from quorate.core.quorum.storage_claims import (
 )
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import error
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.quorum.storage_server import QuorumStorageServer
@@ -57,13 +57,13 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
 from quorate.wire.quorum_channel import DATA_DIRECTORY, StatusChanges, StorageOrder
 
-SAVE_INTERVAL_S: Final = 5.0
+POSITION_SAVE_INTERVAL_S: Final = 5.0
 """Seconds between saves of the newest log position to this node's disk.
 
 Rolled-back storage is detected even if the saved position is a few seconds old."""
-MEMBER_TIMEOUT_S: Final = 3.0
+MEMBER_STOP_TIMEOUT_S: Final = 3.0
 """Seconds between SIGTERM and SIGKILL for the member."""
-RESOLVED_BY_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
+CODES_CLEARED_BY_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
 """The problems that are resolved once another node of the cluster has claimed the storage."""
 
 
@@ -160,7 +160,7 @@ class QuorumStorageProcess:
                 await self._step()
         finally:
             self._forget_check()
-            await self._member.stop(timeout_s=MEMBER_TIMEOUT_S)
+            await self._member.stop(timeout_s=MEMBER_STOP_TIMEOUT_S)
             await self._server.stop()
 
     def _request_stop(self) -> None:
@@ -238,7 +238,7 @@ class QuorumStorageProcess:
                 await self._start(storage_control, order)
             case StopMember(at_once=at_once, reason=reason):
                 _log(f"the etcd member of the quorum resource is stopped: {reason}")
-                await self._stop_member(storage_control, 0.0 if at_once else MEMBER_TIMEOUT_S)
+                await self._stop_member(storage_control, 0.0 if at_once else MEMBER_STOP_TIMEOUT_S)
             case ReleaseControl(reason=reason):
                 await self._release_storage(storage_control, order, reason)
             case None:
@@ -276,7 +276,7 @@ class QuorumStorageProcess:
             self._record_progress(claim.progress)
         storage_status = self._server.storage_status
         self._update_status(reached=True, holder=claim.node if claim is not None and not seen.yielded else 0)
-        over = storage_status.code in RESOLVED_BY_CLAIM and claim is not None
+        over = storage_status.code in CODES_CLEARED_BY_CLAIM and claim is not None
         if over or storage_status.code == "quorum_storage_lost":
             self._update_status(code="", problem="", remedy="")
 
@@ -462,13 +462,13 @@ class QuorumStorageProcess:
             return
         self._state = replace(self._state, term=progress.term, index=progress.index)
         if boot_time_s() >= self._next_note_at:
-            self._next_note_at = boot_time_s() + SAVE_INTERVAL_S
+            self._next_note_at = boot_time_s() + POSITION_SAVE_INTERVAL_S
             if not self._write_lock.locked():  # a slow disk must not delay the renewal of the claim
                 _ = start_task(self._save_state(), "note of the progress", raises=OSError)
 
     async def _save_state(self) -> None:
         async with self._write_lock:
-            await in_thread(write_file, self._file_paths.quorum_seen, encode(self._state))
+            await in_thread(write_file_atomically, self._file_paths.quorum_seen, encode(self._state))
 
     def _load_state(self) -> StorageState:
         with contextlib.suppress(OSError, CorruptData):

@@ -22,11 +22,11 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.quorum_channel import StorageProcessStatus
 
 CHECK_INTERVAL_S: Final = 1.0
-MAX_MISSES: Final = 2
+MAX_MISSED_RESPONSES: Final = 2
 """The number of consecutive missed responses after which the witness host counts as unreachable."""
 
 
-class WitnessCheck:
+class WitnessHostMonitor:
     """Polls the witness host. `storage_status` is None until the first request."""
 
     def __init__(self, file_paths: FilePaths) -> None:
@@ -64,7 +64,7 @@ class WitnessCheck:
         except PeerUnreachable as problem:
             await self.aclose()  # the keys may have been replaced, so read them again at the next attempt
             self._missed += 1
-            if self._missed >= MAX_MISSES:
+            if self._missed >= MAX_MISSED_RESPONSES:
                 remedy = "check that quorate witness serve runs on the witness host, and that this node can reach it"
                 self.storage_status = StorageProcessStatus(
                     reached=False, code="witness_unreachable", problem=str(problem), remedy=remedy
@@ -83,7 +83,7 @@ class WitnessCheck:
         )
 
 
-async def witness_problems(file_paths: FilePaths, address: str) -> tuple[Problem, ...]:
+async def check_witness_reachable(file_paths: FilePaths, address: str) -> tuple[Problem, ...]:
     """Probe a witness host from this node. Return a problem if it is unreachable, else an empty tuple."""
     async with contextlib.aclosing(PeerClient(tls_context(file_paths.pki))) as peers:
         try:

@@ -18,7 +18,7 @@ from quorate.node.sentinel.handles import HandleRegistry
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.handles import AddressHandle
 
-TABLE: Final = "quorate"
+NFT_TABLE_NAME: Final = "quorate"
 
 
 class SentinelAddressGuard:
@@ -33,7 +33,7 @@ class SentinelAddressGuard:
         if not enabled or os.geteuid() != 0:
             return
         try:
-            guard = AddressGuard(TABLE)
+            guard = AddressGuard(NFT_TABLE_NAME)
             guard.install()
         except (AddressGuardError, OSError) as problem:
             log(f"the address guard is off: {problem}")
@@ -43,7 +43,7 @@ class SentinelAddressGuard:
     @property
     def table(self) -> str:
         """The name of the nftables tables to which resource hosts add virtual IPs; "" if the filter is off."""
-        return TABLE if self._guard is not None else ""
+        return NFT_TABLE_NAME if self._guard is not None else ""
 
     def renew(self, until: float) -> None:
         """Allow traffic for the virtual IPs until `until`, in seconds since boot.

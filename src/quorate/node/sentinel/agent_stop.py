@@ -17,11 +17,11 @@ from typing import Final
 from quorate.files.start_markers import volatile_marker_path
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
-from quorate.node.sentinel.processes import Child, Children
+from quorate.node.sentinel.processes import ChildProcess, ChildProcessTable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
-NAME: Final = "agent-stop"
+PROCESS_NAME: Final = "agent-stop"
 MIN_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0
 """The maximum of the exponential backoff after a failed attempt."""
@@ -31,18 +31,18 @@ class AgentStopper:
     """Runs the `stop` action of OCF agents in a helper process, and tracks which resources have stopped."""
 
     def __init__(self, file_paths: FilePaths) -> None:
-        self.children = Children(file_paths.log, lambda _: None, self._on_exit)
+        self.children = ChildProcessTable(file_paths.log, lambda _: None, self._on_exit)
         self._paths = file_paths
         self._stopping = self._stopped = frozenset[str]()
         self._next_at, self._pause_s = 0.0, MIN_BACKOFF_S
 
     def has_stopped(self, resource: str) -> bool:
         """Return True if the OCF agent's `stop` has succeeded for this resource since the last `forget`."""
-        if (child := self.children.table.get(NAME)) is not None and child.pidfd >= 0:
+        if (child := self.children.table.get(PROCESS_NAME)) is not None and child.pidfd >= 0:
             poll = select.poll()
             poll.register(child.pidfd, select.POLLIN)
             if poll.poll(0):
-                self.children.reap(NAME, boot_time_s())
+                self.children.reap(PROCESS_NAME, boot_time_s())
         return resource in self._stopped
 
     @property
@@ -55,20 +55,22 @@ class AgentStopper:
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
         argv = (
-            *python_module("quorate.resource_host", "--name", NAME, "--socket", str(paths.hosts / f"{NAME}.sock")),
+            *python_module(
+                "quorate.resource_host", "--name", PROCESS_NAME, "--socket", str(paths.hosts / f"{PROCESS_NAME}.sock")
+            ),
             *("--lease", "-", "--holdings", "-", "--secret-keys", str(paths.secret_keys)),
             *("--start-notes", str(paths.start_markers), "--stop", *left),
         )
         self.children.table.clear()
-        self.children.keep_running(NAME, argv, boot_time_s())
+        self.children.keep_running(PROCESS_NAME, argv, boot_time_s())
 
-    def _on_exit(self, _: Child, status: int) -> None:
+    def _on_exit(self, _: ChildProcess, status: int) -> None:
         if status == 0:
             self._stopped |= self._stopping
             log(f"OCF agents that have stopped: {len(self._stopping)}")
         elif self._stopping:
             log(
-                f"a resource does not stop; see {self._paths.log / NAME}.log. This node tries again in "
+                f"a resource does not stop; see {self._paths.log / PROCESS_NAME}.log. This node tries again in "
                 f"{self._pause_s:g} s. It joins the cluster only after a successful stop, or after a reboot"
             )
             self._next_at, self._pause_s = boot_time_s() + self._pause_s, min(2 * self._pause_s, MAX_BACKOFF_S)
@@ -78,7 +80,7 @@ class AgentStopper:
 
         `has_hosts` is True if their resource host processes are still alive.
         """
-        self.children.stop(NAME, signal.SIGKILL)
+        self.children.stop(PROCESS_NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:
             volatile_marker_path(self._paths.hosts, resource).unlink(
                 missing_ok=True

@@ -20,7 +20,7 @@ from quorate.node.sentinel.handles import HandleRegistry, terminate_handle
 from quorate.wire.handles import ProcessHandle
 from quorate.wire.sentinel_channel import CarryOutDrill
 
-TABLE: Final = "quorate_drill"
+NFT_TABLE_NAME: Final = "quorate_drill"
 MAX_ISOLATION_MS: Final = 120_000
 """The longest isolation, in milliseconds."""
 
@@ -49,7 +49,7 @@ class DrillRunner:
                 log(f"drill: this node is isolated from the other nodes for {duration_ms} ms")
                 self._ends_at = now + duration_ms / 1000
                 try:
-                    with contextlib.closing(IsolationFilter(TABLE)) as isolation:
+                    with contextlib.closing(IsolationFilter(NFT_TABLE_NAME)) as isolation:
                         isolation.block(peers, duration_ms)
                 except (AddressGuardError, OSError) as problem:
                     log(f"drill: this node cannot be isolated: {problem}")
@@ -69,7 +69,7 @@ class DrillRunner:
         if os.geteuid() == 0:
             with (
                 contextlib.suppress(AddressGuardError, OSError),
-                contextlib.closing(IsolationFilter(TABLE)) as isolation,
+                contextlib.closing(IsolationFilter(NFT_TABLE_NAME)) as isolation,
             ):
                 isolation.remove()
 

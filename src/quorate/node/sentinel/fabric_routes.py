@@ -12,7 +12,7 @@ import contextlib
 
 from quorate.adapters.kernel.routes import RouteManager
 from quorate.core.network.routes import RouteSelector
-from quorate.node.hardening import ProblemLog
+from quorate.node.hardening import DeduplicatingLogger
 
 
 class FabricRoutes:
@@ -22,7 +22,7 @@ class FabricRoutes:
         self._own = own_address
         self._routes = RouteManager() if managed and own_address and own_address not in own_networks.values() else None
         self.choice = RouteSelector()
-        self._problem_log = ProblemLog()
+        self._problem_log = DeduplicatingLogger()
         if self._routes is not None:
             try:
                 self._routes.add_address(own_address)

@@ -29,7 +29,7 @@ from quorate.core.authority.messages import GroupLimit
 from quorate.files import cgroups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
 from quorate.node.hardening import log
-from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, in_termination_order
+from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, sort_for_termination
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.handles import (
     AddressHandle,
@@ -44,9 +44,9 @@ FREEZE_LOG_PREFIX: Final = "the lease expired; frozen groups"
 """The prefix of the log line about a suspension."""
 CHECK_INTERVAL_S: Final = 0.01
 """Seconds between checks that everything is frozen or dead."""
-SCAN_INTERVAL_S: Final = 1.0
+ESCAPED_PROCESS_SCAN_INTERVAL_S: Final = 1.0
 """Seconds between scans for processes that have left the frozen cgroup."""
-FEW_ADDRESSES: Final = 50
+ADDRESS_GUARD_THRESHOLD: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
 
 _PROGRAMS: Final = (ProcessHandle, CgroupHandle, UnitHandle)
@@ -72,7 +72,7 @@ class Freezer:
         self._on_settled = on_settled
         self._resources_of: dict[str, tuple[str, ...]] = {}
         self._frozen_at: float | None = None
-        self._kept: dict[str, tuple[str, ...]] = {}
+        self._frozen_groups: dict[str, tuple[str, ...]] = {}
         """The resources of each group that stays frozen."""
         self._terminating: dict[Handle, int] = {}
         """The handles being terminated, each with a descriptor that becomes readable when it is time to retry."""
@@ -106,33 +106,35 @@ class Freezer:
         nftables now blocks all virtual IPs. It can take 50 ms, which is longer than the resource hosts wait for the
         freeze.
         """
-        self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
+        self._frozen_groups = {group: self._resources_of.get(group, ()) for group in order.groups}
         with kernel.kill_deadline(order.by):
             self._frozen_at = boot_time_s()
             if not cgroups.set_frozen(self._group, frozen=True):
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
             if boot_time_s() >= order.freeze_by:
                 raise CannotSuspend("this machine was too slow to freeze the resource hosts")
-            self._stop_programs()
+            self._freeze_or_kill_programs()
             addresses = [held for held in self._handles.held if isinstance(held, AddressHandle)]
             routes = list_static_routes() if addresses else []
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
-                self._exclude(addresses)
-            if len(addresses) <= FEW_ADDRESSES or not block_addresses():
+                self._exclude_groups_of(addresses)
+            if len(addresses) <= ADDRESS_GUARD_THRESHOLD or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
         left = set(list_static_routes() or ()) if routes else set()
         self._lost_routes = [route for route in routes or () if route not in left]
-        self._terminate_others(self._handles.held)
+        self._terminate_unless_frozen(self._handles.held)
         self._is_settled, self._check_at = False, 0.0
-        log(f"{FREEZE_LOG_PREFIX}: {len(self._kept)}; all other groups are killed")
+        log(f"{FREEZE_LOG_PREFIX}: {len(self._frozen_groups)}; all other groups are killed")
 
     def keep_only(self, groups: frozenset[str]) -> None:
         """Start killing every frozen group that is not in `groups`."""
-        log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._kept.keys() - groups)}")
-        self._kept = {group: resources for group, resources in self._kept.items() if group in groups}
-        self._terminate_others(self._handles.held)
+        log(
+            f"frozen groups that have reached suspend_limit_s and are killed: {len(self._frozen_groups.keys() - groups)}"
+        )
+        self._frozen_groups = {group: resources for group, resources in self._frozen_groups.items() if group in groups}
+        self._terminate_unless_frozen(self._handles.held)
         self._is_settled = False
 
     def check(self, now: float) -> None:
@@ -140,37 +142,37 @@ class Freezer:
         if not self.is_frozen or now < self._check_at:
             return
         self._check_at = now + (
-            CHECK_INTERVAL_S if self._kept or not self._is_settled else SCAN_INTERVAL_S
+            CHECK_INTERVAL_S if self._frozen_groups or not self._is_settled else ESCAPED_PROCESS_SCAN_INTERVAL_S
         )  # nothing else could run
         directories = [self._group, *map(_directory_of, self._frozen_units)]
         if thawed := next(filter(cgroups.is_thawed, directories), None):
             raise CannotSuspend(f"somebody has thawed {thawed}")
         if self._is_settled:
             if now >= self._search_at:
-                self._search_at = now + SCAN_INTERVAL_S
+                self._search_at = now + ESCAPED_PROCESS_SCAN_INTERVAL_S
                 self._require_nothing_outside(set(cgroups.processes_in(self._group)))
             return
-        self._terminate_others(
+        self._terminate_unless_frozen(
             [held for held, descriptor in list(self._terminating.items()) if self._is_due(held, descriptor)]
         )
         if self._terminating or not all(map(cgroups.is_frozen, directories)):
             return
-        self._stop_programs()  # a resource host may have acted until it was frozen
+        self._freeze_or_kill_programs()  # a resource host may have acted until it was frozen
         self._remove_addresses()
-        self._terminate_others(self._handles.held)
+        self._terminate_unless_frozen(self._handles.held)
         if not self._terminating and all(cgroups.is_frozen(_directory_of(held)) for held in self._frozen_units):
-            self._is_settled, self._search_at = True, now + SCAN_INTERVAL_S
-            self._on_settled(frozenset(self._kept))
+            self._is_settled, self._search_at = True, now + ESCAPED_PROCESS_SCAN_INTERVAL_S
+            self._on_settled(frozenset(self._frozen_groups))
 
-    def _stop_programs(self) -> None:
+    def _freeze_or_kill_programs(self) -> None:
         inside = set(cgroups.processes_in(self._group))
         self._require_nothing_outside(inside)
-        self._exclude([held for held in self._kept_handles() if not self._freeze(held, inside)])
-        self._terminate_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
+        self._exclude_groups_of([held for held in self._frozen_handles() if not self._freeze(held, inside)])
+        self._terminate_unless_frozen([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
 
-    def _exclude(self, handles: Iterable[Handle]) -> None:
+    def _exclude_groups_of(self, handles: Iterable[Handle]) -> None:
         resources = {self._handles.resources.get(held) for held in handles}
-        self._kept = {group: own for group, own in self._kept.items() if resources.isdisjoint(own)}
+        self._frozen_groups = {group: own for group, own in self._frozen_groups.items() if resources.isdisjoint(own)}
 
     def _freeze(self, held: Handle, inside: set[int]) -> bool:
         """Freeze a resource's process, cgroup or unit if necessary. Return False if it must be killed instead."""
@@ -208,13 +210,13 @@ class Freezer:
             with contextlib.closing(RouteSocket()) as route:
                 self._removed.update(held for held in addresses if route.delete_address(_on_interface(held)))
 
-    def _kept_handles(self) -> list[Handle]:
-        kept = {resource for resources in self._kept.values() for resource in resources}
+    def _frozen_handles(self) -> list[Handle]:
+        kept = {resource for resources in self._frozen_groups.values() for resource in resources}
         return [held for held in self._handles.held if self._handles.resources.get(held) in kept]
 
-    def _terminate_others(self, handles: Iterable[Handle]) -> None:
-        kept = set(self._kept_handles())
-        for held in in_termination_order(handles):
+    def _terminate_unless_frozen(self, handles: Iterable[Handle]) -> None:
+        kept = set(self._frozen_handles())
+        for held in sort_for_termination(handles):
             if held not in kept and held not in self._terminating and not isinstance(held, AddressHandle):
                 descriptor = self._handles.terminate(held)
                 if descriptor >= 0:
@@ -238,7 +240,7 @@ class Freezer:
         """
         assert self._frozen_at is not None
         self._handles.forget_stops(has_hosts=True)
-        kept = self._kept_handles()
+        kept = self._frozen_handles()
         with kernel.kill_deadline(by):
             lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))
             with contextlib.closing(RouteSocket()) as route:
@@ -250,11 +252,11 @@ class Freezer:
             for unit in self._forbidden.intersection(kept):
                 allow_start(unit.unit, unit.control_group)
             frozen_s = boot_time_s() - self._frozen_at
-            self._page.record_suspension(frozen_s, (own for group in self._kept.values() for own in group))
+            self._page.record_suspension(frozen_s, (own for group in self._frozen_groups.values() for own in group))
             cgroups.set_frozen(self._group, frozen=False)
             for unit in self._frozen_units:
                 cgroups.set_frozen(_directory_of(unit), frozen=False)
-        log(f"the lease is back after {frozen_s:.1f} s; groups that resume: {len(self._kept)}")
+        log(f"the lease is back after {frozen_s:.1f} s; groups that resume: {len(self._frozen_groups)}")
         self._forget()
 
     def kill_all(self) -> None:
@@ -267,7 +269,7 @@ class Freezer:
     def _forget(self) -> None:
         for descriptor in self._terminating.values():
             os.close(descriptor)
-        self._frozen_at, self._kept, self._terminating = None, {}, {}
+        self._frozen_at, self._frozen_groups, self._terminating = None, {}, {}
         self._removed, self._frozen_units, self._forbidden = set(), set(), set()
 
 

@@ -18,23 +18,23 @@ from quorate.core.authority.lease import LeaseState
 from quorate.core.authority.messages import Order, Peer, SuspendLimits
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
-from quorate.node.sentinel.loop import HeardFrame, LoopState
+from quorate.node.sentinel.loop import LoopState, ReceivedFrame
 from quorate.node.sentinel.processes import ChildState
 from quorate.wire import heartbeat as frames
 from quorate.wire import sentinel_channel as channel
 
-MAX_SOCKETS: Final = 250
+MAX_PASSED_SOCKETS: Final = 250
 """The maximum number of sockets handed over. The kernel passes at most 253 in one message.
 
 The peers of any further sockets reconnect and report everything again."""
-FORMAT: Final = 2
+STATE_FORMAT_VERSION: Final = 2
 """The file's format version. A release with another format rejects the state, so the running release stays."""
 
-Settings = channel.Peers | channel.Pace | SuspendLimits
+ConfigMessage = channel.Peers | channel.Pace | SuspendLimits
 """The messages that the daemon sends only when their content changes."""
 
 
-class BadHandOver(ValueError):
+class InvalidHandOverState(ValueError):
     """The state file that the sentinel wrote before its re-exec is unreadable or has an unknown format."""
 
 
@@ -51,11 +51,11 @@ class ShutdownState:
 
 
 @dataclass(frozen=True, slots=True)
-class HandOver:
+class HandOverState:
     """Everything that the sentinel needs after a re-exec."""
 
     loop: LoopState
-    messages: tuple[Settings, ...]
+    messages: tuple[ConfigMessage, ...]
     """The daemon's last messages about the peers, their timings, and the groups."""
     children: tuple[ChildState, ...]
     heartbeat_sockets: tuple[HeartbeatSocket, ...]
@@ -79,7 +79,7 @@ class HandOver:
         return tuple(one for one in (self.lock, self.service, *heartbeats, *self.hosts) if one >= 0)
 
 
-def remap_descriptors(state: HandOver, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOver:
+def remap_descriptors(state: HandOverState, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOverState:
     """Return a copy of the re-exec state with its file descriptors renumbered. Unmapped ones are dropped."""
     return replace(
         state,
@@ -96,7 +96,7 @@ def remap_descriptors(state: HandOver, numbers: Mapping[int, int], request: str,
     )
 
 
-def write(path: Path, state: HandOver, key: bytes) -> None:
+def write(path: Path, state: HandOverState, key: bytes) -> None:
     """Write the sentinel's re-exec state to a root-only file. `key` is the heartbeat key. Raises OSError."""
     data = json.dumps(_encoded(state, key), separators=(",", ":"))
     path.unlink(missing_ok=True)
@@ -104,10 +104,10 @@ def write(path: Path, state: HandOver, key: bytes) -> None:
         file.write(data)
 
 
-def _encoded(state: HandOver, key: bytes) -> dict[str, object]:
+def _encoded(state: HandOverState, key: bytes) -> dict[str, object]:
     loop, lease = state.loop, state.loop.lease
     return {
-        "format": FORMAT,
+        "format": STATE_FORMAT_VERSION,
         "order": channel.encode(lease.order).decode(),
         "lease_until": lease.lease_until,
         "ending_s": lease.ending_s,
@@ -136,13 +136,13 @@ def _encoded(state: HandOver, key: bytes) -> dict[str, object]:
     }
 
 
-def read(path: Path, key: bytes) -> HandOver:
-    """Read the sentinel's re-exec state from a file. `key` is the heartbeat key. Raises `BadHandOver`."""
+def read(path: Path, key: bytes) -> HandOverState:
+    """Read the sentinel's re-exec state from a file. `key` is the heartbeat key. Raises `InvalidHandOverState`."""
     try:
         raw = json.loads(path.read_text())
-        if raw["format"] != FORMAT:
-            raise BadHandOver(f"the format {raw['format']} is unknown")
-        return HandOver(
+        if raw["format"] != STATE_FORMAT_VERSION:
+            raise InvalidHandOverState(f"the format {raw['format']} is unknown")
+        return HandOverState(
             loop=_loop(raw, key),
             messages=tuple(_messages(raw["messages"])),
             children=tuple(ChildState(**{**one, "argv": tuple(one["argv"])}) for one in raw["children"]),
@@ -156,13 +156,15 @@ def read(path: Path, key: bytes) -> HandOver:
             stand_in=int(raw["stand_in"]),
         )
     except (OSError, ValueError, KeyError, TypeError, AttributeError, channel.BadLine, frames.BadDatagram) as problem:
-        raise BadHandOver(f"the state of the sentinel cannot be read: {type(problem).__name__}: {problem}") from problem
+        raise InvalidHandOverState(
+            f"the state of the sentinel cannot be read: {type(problem).__name__}: {problem}"
+        ) from problem
 
 
 def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
     order = channel.decode(raw["order"].encode())
     if not isinstance(order, Order):
-        raise BadHandOver("the order of the daemon is missing")
+        raise InvalidHandOverState("the order of the daemon is missing")
     return LoopState(
         lease=LeaseState(
             order=order,
@@ -177,7 +179,7 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
         datagrams_sent=int(raw["datagrams_sent"]),
         serials=tuple((int(node), int(serial)) for node, serial in raw["serials"]),
         heard=tuple(
-            HeardFrame(str(network), frames.decode_frame(bytes.fromhex(data), key), float(at))
+            ReceivedFrame(str(network), frames.decode_frame(bytes.fromhex(data), key), float(at))
             for network, data, at in raw["heard"]
         ),
         log=None if raw["log"] is None else RaftLogPosition(*raw["log"]),
@@ -187,8 +189,8 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
     )
 
 
-def _messages(lines: Iterable[str]) -> Iterable[Settings]:
+def _messages(lines: Iterable[str]) -> Iterable[ConfigMessage]:
     for line in lines:
         message = channel.decode(line.encode())
-        if isinstance(message, Settings):
+        if isinstance(message, ConfigMessage):
             yield message

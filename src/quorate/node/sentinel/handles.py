@@ -153,7 +153,7 @@ class HandleRegistry:
             if not any(_still_runs(held) for held, own in self.resources.items() if own in resources):
                 self._agents.begin(resources)
         self._waiting_agents.add(handle)
-        return kernel.create_timerfd(AGENT_STOP_CHECK_S)
+        return kernel.create_timerfd(AGENT_STOP_POLL_INTERVAL_S)
 
     def _try_write(self) -> None:
         """Save the registry, and only log a failure: stale entries are harmless, but an exception is fatal."""
@@ -187,7 +187,7 @@ def _entry(handle: Handle, host: str, resource: str) -> str:
     return json.dumps({"holding": holding_to_json(handle), "host": host, "resource_id": resource})
 
 
-def in_termination_order(held: Iterable[Handle]) -> list[Handle]:
+def sort_for_termination(held: Iterable[Handle]) -> list[Handle]:
     """Sort handles in the order in which they must be terminated: file systems and disks last.
 
     If ext4 is shut down during a write, the kernel can tell the program that lost data is on disk. So the program is
@@ -197,13 +197,13 @@ def in_termination_order(held: Iterable[Handle]) -> list[Handle]:
     return sorted(held, key=lambda handle: isinstance(handle, last))
 
 
-CGROUP_CHECK_S: Final = 0.005
+CGROUP_REMOVAL_POLL_INTERVAL_S: Final = 0.005
 """Seconds between attempts to remove a cgroup whose processes were killed."""
-UNIT_STOP_CHECK_S: Final = 0.1
+UNIT_STOP_POLL_INTERVAL_S: Final = 0.1
 """Seconds between checks of a unit that is already being stopped."""
-AGENT_STOP_CHECK_S: Final = 0.05
+AGENT_STOP_POLL_INTERVAL_S: Final = 0.05
 """Seconds between checks whether an OCF agent has stopped."""
-NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
+NO_SUCH_PROCESS_ERRNOS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 """The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
 
 
@@ -221,7 +221,7 @@ def terminate_handle(handle: Handle) -> int:
         case ProcessHandle():
             return _kill_process(handle)
         case CgroupHandle():
-            return -1 if destroy_cgroup(Path(handle.folder)) else kernel.create_timerfd(CGROUP_CHECK_S)
+            return -1 if destroy_cgroup(Path(handle.folder)) else kernel.create_timerfd(CGROUP_REMOVAL_POLL_INTERVAL_S)
         case UnitHandle():
             return _terminate_unit(handle)
         case FileSystemHandle():
@@ -246,7 +246,7 @@ def _terminate_unit(handle: UnitHandle) -> int:
         try:
             fcntl.flock(stop_list, fcntl.LOCK_EX | fcntl.LOCK_NB)  # the program inherits this lock
         except BlockingIOError:
-            return kernel.create_timerfd(UNIT_STOP_CHECK_S)
+            return kernel.create_timerfd(UNIT_STOP_POLL_INTERVAL_S)
         argv = python_module("quorate.resource_host.facilities.unit_stop", handle.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
         pid = os.posix_spawn(argv[0], argv, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
@@ -257,7 +257,7 @@ def _kill_process(handle: ProcessHandle) -> int:
     try:
         descriptor = os.pidfd_open(handle.pid)
     except OSError as problem:
-        if problem.errno in NO_SUCH_PROCESS:
+        if problem.errno in NO_SUCH_PROCESS_ERRNOS:
             return -1
         raise
     try:

@@ -17,21 +17,21 @@ from typing import Final
 
 from quorate.node.hardening import log
 from quorate.node.sentinel.daemon_connection import listen
-from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, in_termination_order, terminate_handle
-from quorate.node.sentinel.processes import HOST_PREFIX, Children
+from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, sort_for_termination, terminate_handle
+from quorate.node.sentinel.processes import HOST_PROCESS_PREFIX, ChildProcessTable
 from quorate.runtime.clock import boot_time_s
 from quorate.wire import handles as messages
 from quorate.wire.handles import Handle, OtherHandle
 
-LEFTOVERS_TIMEOUT_S: Final = 2.0
-LEFTOVERS_RETRY_S: Final = 1.0
+ORPHAN_CLEANUP_TIMEOUT_S: Final = 2.0
+ORPHAN_CLEANUP_RETRY_S: Final = 1.0
 
 
 def _peer_pid(connection: socket.socket) -> int:
     return int.from_bytes(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], sys.byteorder)
 
 
-class LeftoversRemain(Exception):
+class OrphanCleanupError(Exception):
     """A resource's process or address from this node's previous run could not be removed."""
 
 
@@ -121,7 +121,7 @@ class HandlesServer:
 
     # ---------------------------------------------------------------- termination
 
-    def wait_for_leftovers(self) -> str:
+    def wait_for_orphans(self) -> str:
         """Block until all resource processes and addresses from this node's previous run are gone.
 
         The node must not join the cluster before that (rule 13). Return the ID of the incarnation that is now known to
@@ -129,22 +129,22 @@ class HandlesServer:
         """
         while True:
             try:
-                return self.terminate_leftovers()
-            except LeftoversRemain as problem:
+                return self.terminate_orphans()
+            except OrphanCleanupError as problem:
                 log(
                     f"programs or addresses are left from the last run of this node: {problem}; "
                     "this node joins no cluster until they are gone (a reboot removes them)"
                 )
-                time.sleep(LEFTOVERS_RETRY_S)
+                time.sleep(ORPHAN_CLEANUP_RETRY_S)
 
-    def terminate_leftovers(self) -> str:
+    def terminate_orphans(self) -> str:
         """Terminate the resource processes and addresses that a previous sentinel left since the last boot.
 
-        Return the ID of the incarnation that is now known to be stopped, or "". Raises `LeftoversRemain` if something
+        Return the ID of the incarnation that is now known to be stopped, or "". Raises `OrphanCleanupError` if something
         remains; the node must then not join the cluster (rule 13).
         """
-        deadline = boot_time_s() + LEFTOVERS_TIMEOUT_S
-        while ending := self._start_terminating_leftovers():
+        deadline = boot_time_s() + ORPHAN_CLEANUP_TIMEOUT_S
+        while ending := self._start_terminating_orphans():
             with selectors.DefaultSelector() as poll:
                 for descriptor in ending:
                     poll.register(descriptor, selectors.EVENT_READ)
@@ -154,22 +154,22 @@ class HandlesServer:
             for descriptor in ending:
                 close_and_reap(descriptor)
             if boot_time_s() >= deadline:
-                raise LeftoversRemain(f"still in use: {', '.join(map(str, ending.values()))}")
+                raise OrphanCleanupError(f"still in use: {', '.join(map(str, ending.values()))}")
         self.handles.clear()
         return self.handles.incarnation if self.handles.same_boot else ""
 
-    def _start_terminating_leftovers(self) -> dict[int, Handle]:
+    def _start_terminating_orphans(self) -> dict[int, Handle]:
         ending: dict[int, Handle] = {}
-        for held in in_termination_order(self.handles.held):
+        for held in sort_for_termination(self.handles.held):
             try:
                 descriptor = self.handles.terminate(held)
             except OSError as problem:
-                raise LeftoversRemain(f"{held} cannot be stopped: {problem}") from problem
+                raise OrphanCleanupError(f"{held} cannot be stopped: {problem}") from problem
             if descriptor >= 0:
                 ending[descriptor] = held
         return ending
 
-    def terminate_all(self, incarnation: str, children: Children) -> None:
+    def terminate_all(self, incarnation: str, children: ChildProcessTable) -> None:
         """Terminate all processes and addresses of resources, and call `on_all_ended` when they are gone.
 
         Raises OSError if one cannot be terminated and may still exist. The sentinel then exits, and the kernel kills
@@ -178,13 +178,13 @@ class HandlesServer:
         """
         descriptors = self._terminate_held()
         for name, child in children.table.items():
-            if name.startswith(HOST_PREFIX) and child.pidfd >= 0:
+            if name.startswith(HOST_PROCESS_PREFIX) and child.pidfd >= 0:
                 descriptors[os.dup(child.pidfd)] = os.close  # `children` reaps the resource host
                 children.kill(name)
         self._wait_for_exits(incarnation, descriptors)
 
     def _terminate_held(self) -> dict[int, Callable[[int], None]]:
-        ordered = in_termination_order(self.handles.held)
+        ordered = sort_for_termination(self.handles.held)
         return {descriptor: close_and_reap for held in ordered if (descriptor := self.handles.terminate(held)) >= 0}
 
     def _wait_for_exits(self, incarnation: str, descriptors: dict[int, Callable[[int], None]]) -> None:

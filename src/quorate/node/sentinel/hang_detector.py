@@ -12,11 +12,11 @@ from __future__ import annotations
 
 from typing import Final
 
-START_TIMEOUT_S: Final = 20.0
+DAEMON_START_TIMEOUT_S: Final = 20.0
 """A daemon that shows no progress this long after its start hangs. A healthy one starts in a second."""
 MAX_CPU_WAIT_S: Final = 5.0
 """The maximum run-queue wait that extends the hang timeout. Beyond it, the daemon itself may be hogging the CPUs."""
-SILENT_FRACTION: Final = 0.4
+CPU_WAIT_CHECK_FRACTION: Final = 0.4
 """The fraction of the hang timeout without progress after which the daemon's run-queue wait is measured."""
 
 
@@ -34,7 +34,7 @@ class HangDetector:
     def on_start(self, now: float) -> None:
         """Start monitoring a new daemon process, which has not shown progress yet."""
         self._reset(now)
-        self._timeout_s = START_TIMEOUT_S
+        self._timeout_s = DAEMON_START_TIMEOUT_S
 
     def on_progress(self, now: float) -> None:
         """Reset the hang timer, because the daemon has reported progress."""
@@ -52,7 +52,7 @@ class HangDetector:
 
     def needs_cpu_wait(self, now: float) -> bool:
         """Return True if the daemon's progress report is overdue, so its run-queue wait must be measured."""
-        return self._timeout_s is not None and now - self._since >= SILENT_FRACTION * self.hang_limit_s
+        return self._timeout_s is not None and now - self._since >= CPU_WAIT_CHECK_FRACTION * self.hang_limit_s
 
     def record_cpu_wait(self, total_s: float, now: float) -> None:
         """Record the total time that the daemon has spent waiting for a CPU since its start, in seconds."""
@@ -68,7 +68,7 @@ class HangDetector:
         if self._timeout_s is None:
             return None
         if self._wait_before_s is None:
-            return self._since + SILENT_FRACTION * self.hang_limit_s
+            return self._since + CPU_WAIT_CHECK_FRACTION * self.hang_limit_s
         return self._since + self._timeout_s + self._waited_s
 
     def detect_hang(self, now: float) -> float | None:

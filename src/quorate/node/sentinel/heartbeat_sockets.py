@@ -33,9 +33,9 @@ from quorate.runtime.netlink import address_bytes
 from quorate.wire import heartbeat as frames
 from quorate.wire import probe_permit
 
-DATAGRAMS_PER_STEP: Final = 256
+MAX_DATAGRAMS_PER_READ: Final = 256
 """The maximum number of datagrams read in one step, so that a flood cannot starve the loop's timers."""
-KEY_BYTES: Final = 32
+HEARTBEAT_KEY_BYTES: Final = 32
 MAX_DATAGRAM_BYTES: Final = 65_535
 LOOPBACK_MTU: Final = 9_000
 """The MTU that is assumed for a loopback interface. Large datagrams for its real MTU, 64 KiB, would only cost time."""
@@ -47,7 +47,7 @@ _NEVER_FRAGMENT: Final = 3
 """IP_PMTUDISC_PROBE: send datagrams up to the interface's MTU, and forbid fragmentation (man 7 ip)."""
 _IPV4_HEADERS, _IPV6_HEADERS = 28, 48
 
-Receive = Callable[[str, frames.Frame], None]
+ReceiveCallback = Callable[[str, frames.Frame], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +75,7 @@ class _BoundSocket:
 
 
 @dataclass(frozen=True, slots=True)
-class OwnAddress:
+class LocalAddress:
     """An address of this machine, and the interface that has it."""
 
     link: Link
@@ -85,7 +85,9 @@ class OwnAddress:
 class HeartbeatSockets:
     """Sends and receives the datagrams of one node on all networks."""
 
-    def __init__(self, node: int, keys: bytes, port: int, selector: selectors.BaseSelector, receive: Receive) -> None:
+    def __init__(
+        self, node: int, keys: bytes, port: int, selector: selectors.BaseSelector, receive: ReceiveCallback
+    ) -> None:
         """`keys` is the content of the heartbeat key file. The first key signs; any key is accepted."""
         self.addresses: dict[int, dict[str, str]] = {}
         """The address of each node on each network."""
@@ -110,7 +112,7 @@ class HeartbeatSockets:
 
     def use_keys(self, keys: bytes) -> None:
         """Load the heartbeat keys from the content of the key file."""
-        self._keys = tuple(keys[at : at + KEY_BYTES] for at in range(0, len(keys), KEY_BYTES))
+        self._keys = tuple(keys[at : at + HEARTBEAT_KEY_BYTES] for at in range(0, len(keys), HEARTBEAT_KEY_BYTES))
 
     def set_addresses(self, addresses: dict[int, dict[str, str]]) -> None:
         """Set the addresses of all nodes. Open sockets for this node's new addresses, and close obsolete ones."""
@@ -128,7 +130,7 @@ class HeartbeatSockets:
 
         A repeated failure is logged only once.
         """
-        here = own_addresses()
+        here = local_addresses()
         for network, recorded in self.addresses.get(self._node, {}).items():
             address = recorded if recorded in here else self._replacement_address(network, here) or recorded
             device, size = _device(here.get(address), address)
@@ -139,7 +141,7 @@ class HeartbeatSockets:
                 self._close(recorded)
             self._bind(network, recorded, address, device, size)
 
-    def _replacement_address(self, network: str, here: Mapping[str, OwnAddress]) -> str:
+    def _replacement_address(self, network: str, here: Mapping[str, LocalAddress]) -> str:
         peers = [at for node in self.addresses if node != self._node and (at := self.addresses[node].get(network))]
         return next((own for own in here if any(_in_subnet(peer, own, here[own]) for peer in peers)), "")
 
@@ -185,7 +187,7 @@ class HeartbeatSockets:
         previous_socket.close()
 
     def _bind(self, network: str, recorded: str, address: str, device: str, size: int) -> None:
-        family = family_of(address)
+        family = address_family(address)
         try:
             sock = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
         except OSError as problem:
@@ -221,7 +223,7 @@ class HeartbeatSockets:
             self._read(bound.socket, address)
 
     def _read(self, sock: socket.socket, address: str) -> None:
-        for _ in range(DATAGRAMS_PER_STEP):
+        for _ in range(MAX_DATAGRAMS_PER_READ):
             try:
                 size, source = sock.recvfrom_into(self._buffer)
             except OSError:
@@ -273,20 +275,20 @@ class HeartbeatSockets:
                 bound.socket.sendto(data, (receiver, self._port))
 
 
-def family_of(address: str) -> socket.AddressFamily:
+def address_family(address: str) -> socket.AddressFamily:
     """Return AF_INET or AF_INET6 for an IP address string."""
     return socket.AF_INET6 if ":" in address else socket.AF_INET
 
 
-def own_addresses() -> dict[str, OwnAddress]:
+def local_addresses() -> dict[str, LocalAddress]:
     """Return every address of this machine with its interface; empty if the kernel does not respond."""
     found_links, addresses = list_links_and_addresses() or ([], [])
     links = {link.index: link for link in found_links}
     found = [one for one in addresses if one.interface_index in links]
-    return {one.address: OwnAddress(links[one.interface_index], one.prefix_length) for one in found}
+    return {one.address: LocalAddress(links[one.interface_index], one.prefix_length) for one in found}
 
 
-def _in_subnet(peer: str, address: str, own: OwnAddress) -> bool:
+def _in_subnet(peer: str, address: str, own: LocalAddress) -> bool:
     there, here = address_bytes(peer), address_bytes(address)
     others = 8 * len(here) - own.prefix_length
     return (
@@ -296,7 +298,7 @@ def _in_subnet(peer: str, address: str, own: OwnAddress) -> bool:
     )
 
 
-def _device(own: OwnAddress | None, address: str) -> tuple[str, int]:
+def _device(own: LocalAddress | None, address: str) -> tuple[str, int]:
     """Return the interface to which the socket for an address must be bound, and the size of its large datagrams."""
     headers = _IPV6_HEADERS if ":" in address else _IPV4_HEADERS
     link = own.link if own is not None else None
@@ -328,7 +330,7 @@ class AddressAnnouncer:
         due = self._announcements.due(silent, now, refused=bool(self._exchange.refused_at))
         if not due:
             return
-        here = own_addresses()
+        here = local_addresses()
         for network in due:
             address = addresses.get(network, "")
             if address in here and here[address].link.has_neighbours:

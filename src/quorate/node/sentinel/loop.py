@@ -24,7 +24,7 @@ from quorate.node.sentinel.heard_peers import summarize_peers
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire.heartbeat import Frame
 
-STALLED_BEATS = 1.5
+STALL_THRESHOLD_INTERVALS = 1.5
 """A gap of more than this many heartbeat intervals between calls of `tick` means that the sentinel has stalled.
 
 Heartbeats missed during a stall prove nothing. This many intervals plus the delay of one heartbeat must be shorter
@@ -35,14 +35,14 @@ than the suspicion timeout. Otherwise a coordinator that stalled briefly would s
 TIMINGS_CHANGE_DELAY_S = 2.0
 """Seconds after which every reachable node knows the changed timings."""
 
-FRESH_BEATS = 1.5
+RECENT_ACK_INTERVALS = 1.5
 """An acknowledgement may be piggybacked on the peer's next heartbeat if the peer has acknowledged a heartbeat sent
 at most this many intervals ago.
 
 Otherwise one was lost. The next is then sent immediately, so that the node need not renew through the store."""
 
 
-class Send(NamedTuple):
+class SendDatagram(NamedTuple):
     """An output: send one datagram to a node over a network."""
 
     node: int
@@ -50,10 +50,10 @@ class Send(NamedTuple):
     frame: Frame
 
 
-Output = Send | Report | LeaseEffect
+Output = SendDatagram | Report | LeaseEffect
 
 
-class HeardFrame(NamedTuple):
+class ReceivedFrame(NamedTuple):
     """The last datagram that proved a peer alive on a network, and when it arrived."""
 
     network: str
@@ -73,7 +73,7 @@ class LoopState:
     datagrams_sent: int
     serials: tuple[tuple[int, int], ...]
     """The serial number of the last heartbeat to each peer."""
-    heard: tuple[HeardFrame, ...]
+    heard: tuple[ReceivedFrame, ...]
     log: RaftLogPosition | None
     log_in_use: bool
     log_led: bool
@@ -140,7 +140,7 @@ class SentinelLoop:
         self._reported_at = 0.0
         """When the last report was sent to the daemon."""
         self._daemon_progress_at = now
-        self._heard: dict[tuple[int, str], HeardFrame] = {}
+        self._heard: dict[tuple[int, str], ReceivedFrame] = {}
         """For each node and network, the last datagram that proved the node alive."""
 
     def _excuse(self, peer: Peer, until: float) -> None:
@@ -241,11 +241,11 @@ class SentinelLoop:
         if receipt.needs_reply:
             own = self._heartbeat(self._serials.get(node, 0), now)
             reply = self.exchange.reply_frame(frame, network, own, refused=receipt.refused)
-            self._outputs.append(Send(node, network, reply))
+            self._outputs.append(SendDatagram(node, network, reply))
         if not receipt.proves_peer_alive:
             self.resting.resume(node, now)  # the peer may need a newer heartbeat to echo
             return
-        self._heard[node, network] = HeardFrame(network, frame, now)
+        self._heard[node, network] = ReceivedFrame(network, frame, now)
         news = self.links.record_heartbeat(heartbeat, network, frame.envelope.session, now)
         before = self.lease.order.epoch
         self.lease.adopt_epoch(heartbeat)
@@ -257,16 +257,16 @@ class SentinelLoop:
         acknowledgement = None if frame.can_wait else self.lease.acknowledge(heartbeat, now)
         if acknowledgement is not None:
             reply = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
-            self._outputs.append(Send(node, network, reply))
+            self._outputs.append(SendDatagram(node, network, reply))
         if self.resting.may_pause(self.lease.order, heartbeat.sender):
             # The next report carries the changes. After a fault every node has some, and each report covers all nodes.
-            self._let_rest(network, frame, heartbeat, now)
+            self._throttle_heartbeats(network, frame, heartbeat, now)
             return
         self.resting.resume(node, now)
         if news or self.lease.order.epoch != before:
             self._report(now)
 
-    def _let_rest(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
+    def _throttle_heartbeats(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         """Pause heartbeats to a healthy peer for N intervals (N peers), to keep the total traffic constant."""
         node, paths = heartbeat.sender.node, self.exchange.paths
         if self.resting.record_heartbeat(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
@@ -367,7 +367,7 @@ class SentinelLoop:
         """Run the timers: send due heartbeats, and check for lease expiry and unreachable peers."""
         if (self.timings, self.paces) != self._wanted_timings and now >= self._retime_at:
             self._use(*self._wanted_timings, now)
-        if now - self._ticked_at > STALLED_BEATS * self._quickest_s:
+        if now - self._ticked_at > STALL_THRESHOLD_INTERVALS * self._quickest_s:
             self.links.record_stall(now - self._ticked_at, now)
         if now - self._ticked_at > self.lease.times.lease_s / 2 + self._quickest_s:
             self._stall = now, now - self._ticked_at
@@ -414,12 +414,12 @@ class SentinelLoop:
         intervals = self._schedule.take_due(now, all_peers=not due_only)
         nodes = [node for node in self.peers if node != self.node and self.paces.of(node).heartbeat_s in intervals]
         if self.lease.order.may_rest:
-            self.resting.resume_on_fault(self._working(now))
+            self.resting.resume_on_fault(self._health_indicators(now))
             for node in nodes:
                 self.resting.resume_if_due(node, now)
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
-    def _working(self, now: float) -> set[object]:
+    def _health_indicators(self, now: float) -> set[object]:
         """Return a set that loses an element with each fault that this node or the coordinator detects."""
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
@@ -438,16 +438,16 @@ class SentinelLoop:
             heard = self._newest.get(node)
             may_acknowledge = heard is not None and self.lease.acknowledge(heard, now) is not None
             acknowledged_at = heard.sent_at if heard is not None and may_acknowledge else 0.0
-            can_wait = is_regular and now - self._acknowledged_at.get(node, 0.0) <= FRESH_BEATS * interval_s
+            can_wait = is_regular and now - self._acknowledged_at.get(node, 0.0) <= RECENT_ACK_INTERVALS * interval_s
             rests = node in self.resting
             for network in self.peers[node]:
                 frame = self.exchange.heartbeat_frame(
                     node, network, beat, now, acknowledged_at=acknowledged_at, can_wait=can_wait, rests=rests
                 )
-                self._outputs.append(Send(node, network, frame))
+                self._outputs.append(SendDatagram(node, network, frame))
                 large = self.exchange.large_frame(node, network, beat, now, rests=rests)
                 if large is not None:
-                    self._outputs.append(Send(node, network, large))
+                    self._outputs.append(SendDatagram(node, network, large))
 
     def _heartbeat(self, serial: int, now: float) -> Heartbeat:
         order, lease = self.lease.order, self.lease

@@ -21,20 +21,20 @@ from typing import Final
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import drop_priority, harden, log
 from quorate.node.sentinel import hand_over
-from quorate.node.sentinel.hand_over import BadHandOver, HandOver
+from quorate.node.sentinel.hand_over import HandOverState, InvalidHandOverState
 from quorate.node.sentinel.loop import SentinelLoop
 from quorate.node.sentinel.processes import STOP_SIGNALS, die_with_parent
 from quorate.node.sentinel.startup_config import StartupConfig
 from quorate.runtime.own_programs import python_module
 from quorate.wire import sentinel_channel as channel
 
-MODULE: Final = "quorate.node.sentinel.sentinel"
-CONTINUE_OPTION: Final = "--continue"
+SENTINEL_MODULE: Final = "quorate.node.sentinel.sentinel"
+RESUME_OPTION: Final = "--continue"
 """The option of a re-executed sentinel. The descriptor of its socket to the stand-in follows."""
-TRY_OPTION: Final = "--try"
+DRY_RUN_OPTION: Final = "--try"
 """The option for a dry run that only reads the running sentinel's state."""
-READY: Final = b"ready"
-DONE: Final = b"done"
+READY_MESSAGE: Final = b"ready"
+DONE_MESSAGE: Final = b"done"
 
 
 class Reexecutor:
@@ -50,7 +50,7 @@ class Reexecutor:
         file_paths: FilePaths,
         options: Mapping[str, object],
         selector: selectors.BaseSelector,
-        state: Callable[[], HandOver | None],
+        state: Callable[[], HandOverState | None],
         respond: Callable[[channel.StateCopied], None],
         stand_in: Callable[[], None],
     ) -> None:
@@ -115,7 +115,8 @@ class Reexecutor:
             # Only the stand-in needs real-time priority. With it, the starting program would starve others.
             drop_priority()
             os.execv(  # noqa: S606
-                pending.python, [pending.python, *python_module(MODULE, CONTINUE_OPTION, str(of_next.fileno()))[1:]]
+                pending.python,
+                [pending.python, *python_module(SENTINEL_MODULE, RESUME_OPTION, str(of_next.fileno()))[1:]],
             )
         except OSError as problem:
             why = f"{pending.python} cannot be executed: {problem}"
@@ -137,38 +138,38 @@ class Reexecutor:
         state = self._state()
         if state is None:
             return
-        numbers = {descriptor: at for at, descriptor in enumerate(state.descriptors()[: hand_over.MAX_SOCKETS])}
+        numbers = {descriptor: at for at, descriptor in enumerate(state.descriptors()[: hand_over.MAX_PASSED_SOCKETS])}
         try:
             self._write(hand_over.remap_descriptors(state, numbers, request, os.getpid()))
-            socket.send_fds(next_program, [DONE], list(numbers))
+            socket.send_fds(next_program, [DONE_MESSAGE], list(numbers))
         except OSError as problem:
             log(f"the next program of the sentinel does not take over: {problem}")
             os._exit(1)
         os._exit(0)
 
-    def _write(self, state: HandOver) -> None:
+    def _write(self, state: HandOverState) -> None:
         hand_over.write(self._file_paths.hand_over, state, self._file_paths.heartbeat_key.read_bytes())
 
 
-def read_state(file_paths: FilePaths) -> HandOver:
-    """Read the state that the sentinel saved for its re-exec. Raises `BadHandOver`."""
+def read_state(file_paths: FilePaths) -> HandOverState:
+    """Read the state that the sentinel saved for its re-exec. Raises `InvalidHandOverState`."""
     try:
         key = file_paths.heartbeat_key.read_bytes()
     except OSError as problem:
-        raise BadHandOver(str(problem)) from problem
+        raise InvalidHandOverState(str(problem)) from problem
     return hand_over.read(file_paths.hand_over, key)
 
 
-def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
+def take_over(file_paths: FilePaths, descriptor: int) -> HandOverState:
     """After a re-exec, receive the state and sockets from the fork that acted as the sentinel meanwhile.
 
-    From then on, this process is the sentinel. Raises OSError and `BadHandOver`.
+    From then on, this process is the sentinel. Raises OSError and `InvalidHandOverState`.
     """
     with socket.socket(fileno=descriptor) as stand_in:
-        stand_in.sendall(READY)
-        reply, sockets, _, _ = socket.recv_fds(stand_in, len(DONE), hand_over.MAX_SOCKETS)
-    if reply != DONE:
-        raise BadHandOver("the previous program has exited")
+        stand_in.sendall(READY_MESSAGE)
+        reply, sockets, _, _ = socket.recv_fds(stand_in, len(DONE_MESSAGE), hand_over.MAX_PASSED_SOCKETS)
+    if reply != DONE_MESSAGE:
+        raise InvalidHandOverState("the previous program has exited")
     for one in sockets:
         os.set_inheritable(one, False)
     state = read_state(file_paths)

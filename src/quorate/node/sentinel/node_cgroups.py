@@ -25,10 +25,10 @@ from typing import Final
 from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, is_delegated
 from quorate.files.cgroups import cgroup_directory, cgroup_of
 
-NODE, RESOURCES, TOOLS = "node", "resources", "tools"
+NODE_CGROUP_NAME, RESOURCES_CGROUP_NAME, TOOLS_CGROUP_NAME = "node", "resources", "tools"
 """The names of the cgroups."""
-NODE_WEIGHT: Final = 1000
-RESOURCES_WEIGHT: Final = 100
+NODE_CPU_WEIGHT: Final = 1000
+RESOURCES_CPU_WEIGHT: Final = 100
 """The `cpu.weight` of the cgroup for resources. 100 is the kernel's default."""
 _LIMITING: Final = ("memory", "pids")
 """The cgroup controllers that limit a single program's memory and number of processes."""
@@ -47,12 +47,12 @@ class NodeCgroups:
     @property
     def node(self) -> Path:
         """The cgroup of the sentinel, the daemon and etcd."""
-        return self.top / NODE
+        return self.top / NODE_CGROUP_NAME
 
     @property
     def resources(self) -> Path:
         """The cgroup of everything that the resource hosts start, except systemd units."""
-        return self.top / RESOURCES
+        return self.top / RESOURCES_CGROUP_NAME
 
     @property
     def hosts(self) -> Path:
@@ -62,7 +62,7 @@ class NodeCgroups:
     @property
     def tools(self) -> Path:
         """The cgroup of auxiliary processes such as the web console. They have no CPU priority and are never frozen."""
-        return self.top / TOOLS
+        return self.top / TOOLS_CGROUP_NAME
 
     @property
     def has_weights(self) -> bool:
@@ -79,7 +79,7 @@ def create_node_cgroups() -> NodeCgroups:
     if not (name := cgroup_of()):
         raise CgroupsUnavailable("this kernel does not have cgroup v2")
     own = cgroup_directory(name)
-    if own.name == NODE and NodeCgroups(own.parent).hosts.is_dir():
+    if own.name == NODE_CGROUP_NAME and NodeCgroups(own.parent).hosts.is_dir():
         return NodeCgroups(own.parent)
     if not is_delegated(own):
         raise CgroupsUnavailable(f"the cgroup {own} is not delegated to this node")
@@ -94,8 +94,8 @@ def create_node_cgroups() -> NodeCgroups:
         _enable_controllers(own, [controller for controller in ("cpu", *_LIMITING) if controller in offered])
         _enable_controllers(groups.resources, [controller for controller in _LIMITING if controller in offered])
         if groups.has_weights:
-            (groups.node / "cpu.weight").write_text(str(NODE_WEIGHT))
-            (groups.resources / "cpu.weight").write_text(str(RESOURCES_WEIGHT))
+            (groups.node / "cpu.weight").write_text(str(NODE_CPU_WEIGHT))
+            (groups.resources / "cpu.weight").write_text(str(RESOURCES_CPU_WEIGHT))
     except OSError as problem:
         raise CgroupsUnavailable(f"the cgroup {own} cannot be divided: {problem.strerror}") from problem
     return groups

@@ -26,7 +26,14 @@ from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.hang_detector import HangDetector
 from quorate.node.sentinel.node_cgroups import CgroupsUnavailable, create_node_cgroups
 from quorate.node.sentinel.privileges import PrivilegeDropper
-from quorate.node.sentinel.processes import DAEMON, HANG_LIMIT_S, HOST_PREFIX, Child, Children, ChildState
+from quorate.node.sentinel.processes import (
+    DAEMON_PROCESS_NAME,
+    HANG_TIMEOUT_S,
+    HOST_PROCESS_PREFIX,
+    ChildProcess,
+    ChildProcessTable,
+    ChildState,
+)
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.proxy import Proxy
@@ -34,14 +41,14 @@ from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import PREVIOUS_PREFIX
 
 DAEMON_ARGV: Final = python_module("quorate.node.service.service")
-PREVIOUS_DAEMON: Final = "former-service"
+PREVIOUS_DAEMON_NAME: Final = "former-service"
 """The process name of the previous release's daemon, which works until this release's daemon has started."""
-CONSOLE: Final = "console"
+CONSOLE_PROCESS_NAME: Final = "console"
 HANG_LOG_PREFIX: Final = "the daemon has not responded"
 """The prefix of the log line about a hung daemon. The lab counts these lines."""
 
 
-class NodeProcesses:
+class ProcessSupervisor:
     """Starts, monitors, replaces and stops the sentinel's child processes.
 
     `options` are the settings of node.toml. `guard` is the name of the address guard's tables, or "". `send` sends a
@@ -58,7 +65,7 @@ class NodeProcesses:
         guard: str,
         send: Callable[[channel.Processes], None],
     ) -> None:
-        self.children = Children(
+        self.children = ChildProcessTable(
             file_paths.log, self._on_start, self._on_exit, self._may_start, PrivilegeDropper(file_paths)
         )
         self.children.proxy = Proxy(str(options.get("proxy", "")), str(options.get("no_proxy", "")))
@@ -97,7 +104,7 @@ class NodeProcesses:
     def start(self, now: float) -> None:
         """Start the shared resource host and the daemon, and create the console's directory."""
         self.run_host("shared", now)
-        self.children.keep_running(DAEMON, DAEMON_ARGV, now, essential=True)
+        self.children.keep_running(DAEMON_PROCESS_NAME, DAEMON_ARGV, now, essential=True)
         if self._has_console:
             self._file_paths.console.mkdir(mode=0o700, exist_ok=True)
 
@@ -106,11 +113,11 @@ class NodeProcesses:
         if self._has_console:
             # The console starts in the directory of these sockets.
             sockets = self._file_paths.console_daemon_socket.name, self._file_paths.console_socket.name
-            self.children.keep_running(CONSOLE, python_module("quorate.web.server", *sockets), now)
+            self.children.keep_running(CONSOLE_PROCESS_NAME, python_module("quorate.web.server", *sockets), now)
 
     def run_host(self, name: str, now: float) -> None:
         """Keep a resource host with this name running."""
-        self.children.keep_running(f"{HOST_PREFIX}{name}", self._host_argv(name), now)
+        self.children.keep_running(f"{HOST_PROCESS_PREFIX}{name}", self._host_argv(name), now)
 
     def _host_argv(self, name: str) -> tuple[str, ...]:
         paths = self._file_paths
@@ -135,13 +142,13 @@ class NodeProcesses:
         silent_s = self.hang_detector.detect_hang(now)
         if silent_s is not None:
             log(f"{HANG_LOG_PREFIX} for {silent_s:.1f} s; it is killed and started again")
-            self.children.kill(DAEMON)
+            self.children.kill(DAEMON_PROCESS_NAME)
         self.children.start_due(now)
 
     def kill_hanging(self, now: float) -> None:
         """Kill the processes that are stopped by SIGSTOP, or that ignore a request to exit."""
-        for name in self.children.hanging(now):
-            log(f"process {name} was suspended, or did not exit on request, for {HANG_LIMIT_S:.0f} s; it is killed")
+        for name in self.children.find_hung(now):
+            log(f"process {name} was suspended, or did not exit on request, for {HANG_TIMEOUT_S:.0f} s; it is killed")
             self.children.kill(name)
 
     def report(self) -> None:
@@ -160,7 +167,7 @@ class NodeProcesses:
     def take_over(self, previous: Iterable[ChildState], upgrade: str, now: float) -> None:
         """Adopt the child processes from before the sentinel's re-exec. `upgrade` is the ID of the upgrade."""
         self.children.take_over(previous, now)
-        self.children.stop(CONSOLE)  # the next browser starts the one of this release
+        self.children.stop(CONSOLE_PROCESS_NAME)  # the next browser starts the one of this release
         self._upgrade = upgrade
 
     def replace_daemon(self, now: float) -> None:
@@ -168,16 +175,16 @@ class NodeProcesses:
 
         Until then the new daemon has normal priority, so that its start does not delay the resources' programs.
         """
-        if DAEMON in self.children.running():
-            self.children.rename(DAEMON, PREVIOUS_DAEMON, DAEMON_ARGV).replaced = True
-            self.children.keep_running(DAEMON, DAEMON_ARGV, now)
+        if DAEMON_PROCESS_NAME in self.children.running():
+            self.children.rename(DAEMON_PROCESS_NAME, PREVIOUS_DAEMON_NAME, DAEMON_ARGV).replaced = True
+            self.children.keep_running(DAEMON_PROCESS_NAME, DAEMON_ARGV, now)
 
     def on_daemon_connected(self, now: float) -> None:
         """Kill any previous daemon and complete a pending upgrade, now that the new daemon has connected."""
-        self.children.kill(PREVIOUS_DAEMON)  # two daemons must never act for one node
+        self.children.kill(PREVIOUS_DAEMON_NAME)  # two daemons must never act for one node
         if self._upgrade:
             self._request, self._upgrade = self._upgrade, ""
-            self.children.make_essential(DAEMON)
+            self.children.make_essential(DAEMON_PROCESS_NAME)
             self._replace_hosts(now)
         self.report()
 
@@ -188,16 +195,16 @@ class NodeProcesses:
         """
         directory = self._file_paths.hosts
         for child, pid in self.children.running().items():
-            host = child.removeprefix(HOST_PREFIX)
+            host = child.removeprefix(HOST_PROCESS_PREFIX)
             if host == child or host.startswith(PREVIOUS_PREFIX):
                 continue
             names = (f"{PREVIOUS_PREFIX}{number}" for number in itertools.count(1))
-            previous = next(name for name in names if f"{HOST_PREFIX}{name}" not in self.children.table)
+            previous = next(name for name in names if f"{HOST_PROCESS_PREFIX}{name}" not in self.children.table)
             with contextlib.suppress(OSError):  # its start markers have its previous name
                 (directory / f"{previous}.pid").write_text(str(pid))
             with contextlib.suppress(FileNotFoundError):  # the host is just starting, so it has no resource yet
                 (directory / f"{host}.sock").rename(directory / f"{previous}.sock")
-                self.children.rename(child, f"{HOST_PREFIX}{previous}", self._host_argv(previous))
+                self.children.rename(child, f"{HOST_PROCESS_PREFIX}{previous}", self._host_argv(previous))
                 self._handles_server.handles.rename_host(host, previous)
                 # Otherwise the next host of this name would kill the cgroup named in this file, with the previous host.
                 (directory / f"{host}.group").rename(directory / f"{previous}.group")
@@ -206,12 +213,14 @@ class NodeProcesses:
     def host_of(self, process: int) -> str:
         """Return the name of the resource host with this PID, or ""."""
         names = (name for name, pid in self.children.running().items() if pid == process)
-        return next((name.removeprefix(HOST_PREFIX) for name in names if name.startswith(HOST_PREFIX)), "")
+        return next(
+            (name.removeprefix(HOST_PROCESS_PREFIX) for name in names if name.startswith(HOST_PROCESS_PREFIX)), ""
+        )
 
     # ---------------------------------------------------------------- single processes
 
-    def _on_start(self, child: Child) -> None:
-        if child.name == DAEMON:
+    def _on_start(self, child: ChildProcess) -> None:
+        if child.name == DAEMON_PROCESS_NAME:
             self.hang_detector.on_start(boot_time_s())
             self._daemon_wait = CpuWaitMeter(child.pid)
         self._selector.register(child.pidfd, selectors.EVENT_READ, lambda: self._reap(child))
@@ -225,22 +234,22 @@ class NodeProcesses:
         """
         if self.is_stand_in:
             return False
-        if not name.startswith(HOST_PREFIX):
+        if not name.startswith(HOST_PROCESS_PREFIX):
             return True
         groups = self.children.groups
         is_frozen = groups is not None and not is_thawed(groups.resources)
-        return self._handles_server.is_clear_of(name.removeprefix(HOST_PREFIX)) and not is_frozen
+        return self._handles_server.is_clear_of(name.removeprefix(HOST_PROCESS_PREFIX)) and not is_frozen
 
-    def _reap(self, child: Child) -> None:
+    def _reap(self, child: ChildProcess) -> None:
         self._selector.unregister(child.pidfd)
         self.children.reap(child.name, boot_time_s())
 
-    def _on_exit(self, child: Child, status: int) -> None:
+    def _on_exit(self, child: ChildProcess, status: int) -> None:
         if not child.stopping and not child.replaced:
             how = f"signal {os.WTERMSIG(status)}" if os.WIFSIGNALED(status) else f"status {os.WEXITSTATUS(status)}"
             log(f"process {child.name} ended ({how})")
-        if child.name == DAEMON:
+        if child.name == DAEMON_PROCESS_NAME:
             self.hang_detector.stop_watching()
-        if child.name.startswith(HOST_PREFIX):
-            self._handles_server.on_host_exit(child.name.removeprefix(HOST_PREFIX))
+        if child.name.startswith(HOST_PROCESS_PREFIX):
+            self._handles_server.on_host_exit(child.name.removeprefix(HOST_PROCESS_PREFIX))
         self.report()

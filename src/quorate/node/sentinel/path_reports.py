@@ -16,7 +16,7 @@ from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire import sentinel_channel as channel
 
 REPORT_INTERVAL_S: Final = 1.0
-DAEMON_STALLED_MS: Final = 10_000
+DAEMON_STALL_THRESHOLD_MS: Final = 10_000
 
 
 class PathReporter:
@@ -46,7 +46,7 @@ class PathReporter:
                 self._log(state, was_lost=(state.node, state.network) in self.lost)
             self.lost = lost
         beats = links.heard(now).values()
-        stalled = tuple(beat.sender.node for beat in beats if beat.service_age_ms >= DAEMON_STALLED_MS)
+        stalled = tuple(beat.sender.node for beat in beats if beat.service_age_ms >= DAEMON_STALL_THRESHOLD_MS)
         return channel.Paths(states, self._exchange.sessions.duplicate_nodes(now), stalled)
 
     @staticmethod

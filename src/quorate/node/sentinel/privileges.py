@@ -25,7 +25,7 @@ from quorate.node.hardening import log
 
 if TYPE_CHECKING:
     from quorate.node.config.paths import FilePaths
-    from quorate.node.sentinel.processes import Child
+    from quorate.node.sentinel.processes import ChildProcess
 
 _SYSTEM: Final = (
     *("/usr", "/opt", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/etc/alternatives", "/etc/ld.so.cache"),
@@ -50,7 +50,7 @@ class PrivilegeDropper:
         self._data = {"etcd": file_paths.store, "temporary-member": file_paths.run / "temporary-member"}
         """The directory to which each etcd process writes, by process name."""
 
-    def __call__(self, child: Child) -> None:
+    def __call__(self, child: ChildProcess) -> None:
         """Drop the privileges of this process, which is about to exec `child`."""
         refused: list[str] = []
         if child.name in self._data:
@@ -81,7 +81,7 @@ class PrivilegeDropper:
         if user_id != os.geteuid():
             os.chown(directory, user_id, group_id, follow_symlinks=False)
             code = _code_directories()
-            if any(map(_is_in_closed_directory, code)):  # for example, Quorate was installed below /root
+            if any(map(_has_untraversable_parent, code)):  # for example, Quorate was installed below /root
                 os.umask(0o022)
                 self._enter_sandbox(code, directory, (Path(sys.executable),))
         os.chdir(directory)  # the console finds its sockets here, regardless of the parents' permissions
@@ -141,7 +141,7 @@ def _code_directories() -> list[Path]:
     return found
 
 
-def _is_in_closed_directory(path: Path) -> bool:
+def _has_untraversable_parent(path: Path) -> bool:
     return any(not directory.stat().st_mode & stat.S_IXOTH for directory in (*path.parents, *path.resolve().parents))
 
 

@@ -36,16 +36,16 @@ _PR_SET_PDEATHSIG: Final = 1
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
-DAEMON: Final = "service"
-HOST_PREFIX: Final = "host-"
+DAEMON_PROCESS_NAME: Final = "service"
+HOST_PROCESS_PREFIX: Final = "host-"
 MIN_BACKOFF_S: Final = 0.05
 MAX_BACKOFF_S: Final = 5.0
-STEADY_S: Final = 10.0
+BACKOFF_RESET_AFTER_S: Final = 10.0
 """Seconds after which a running child counts as recovered, which resets its backoff."""
 
-START_DELAY_S: Final = 0.02
-START_RETRY_S: Final = 0.5
-HANG_LIMIT_S: Final = 10.0
+BLOCKED_START_POLL_INTERVAL_S: Final = 0.02
+START_RETRY_INTERVAL_S: Final = 0.5
+HANG_TIMEOUT_S: Final = 10.0
 """Seconds after which a process is killed if it is stopped by SIGSTOP or ignores a request to exit.
 
 A resource type's code can make its host ignore signals."""
@@ -64,7 +64,7 @@ def die_with_parent(parent: int) -> None:
 
 
 @dataclass(slots=True)
-class Child:
+class ChildProcess:
     """One process that the sentinel runs or will start again."""
 
     name: str
@@ -95,7 +95,7 @@ class ChildState:
     argv: tuple[str, ...]
 
 
-class Children:
+class ChildProcessTable:
     """Starts, monitors and stops all child processes of the sentinel.
 
     `on_started` is called with each started child, and `on_exit` with each exited child and its wait status.
@@ -104,10 +104,10 @@ class Children:
     def __init__(
         self,
         directory: Path,
-        on_started: Callable[[Child], None],
-        on_exit: Callable[[Child, int], None],
+        on_started: Callable[[ChildProcess], None],
+        on_exit: Callable[[ChildProcess, int], None],
         may_start: Callable[[str], bool] = lambda _: True,
-        confine: Callable[[Child], None] = lambda _: None,
+        confine: Callable[[ChildProcess], None] = lambda _: None,
     ) -> None:
         """`may_start(name)` can postpone a start by returning False. `confine` runs between fork and exec."""
         self._log = directory
@@ -118,7 +118,7 @@ class Children:
         self.groups: NodeCgroups | None = None
         """The cgroups for the children. With None, they stay in the sentinel's cgroup."""
         self.proxy = Proxy()
-        self.table: dict[str, Child] = {}
+        self.table: dict[str, ChildProcess] = {}
         self._hanging_since: dict[tuple[str, int], float] = {}
 
     def keep_running(self, name: str, argv: tuple[str, ...], now: float, *, essential: bool = False) -> None:
@@ -129,7 +129,7 @@ class Children:
         if child is not None and child.pid:
             child.argv, child.stopping = argv, False  # the new command line is used at the next start
             return
-        self.table[name] = Child(name, argv, essential, start_at=now)
+        self.table[name] = ChildProcess(name, argv, essential, start_at=now)
         self.start_due(now)
 
     def state(self) -> tuple[ChildState, ...]:
@@ -155,7 +155,7 @@ class Children:
         cannot be monitored.
         """
         for one in previous:
-            child = self.table[one.name] = Child(
+            child = self.table[one.name] = ChildProcess(
                 one.name, one.argv, one.essential, stopping=one.stopping, replaced=one.replaced
             )
             if one.pid:
@@ -164,7 +164,7 @@ class Children:
             else:
                 child.start_at = now
 
-    def rename(self, name: str, new_name: str, argv: tuple[str, ...]) -> Child:
+    def rename(self, name: str, new_name: str, argv: tuple[str, ...]) -> ChildProcess:
         """Rename a running process, so that a successor can start under its name.
 
         If the process exits, it is restarted with `argv` under its new name.
@@ -210,7 +210,7 @@ class Children:
         """Start the children whose backoff has passed."""
         for child in self.table.values():
             if child.start_at is not None and now >= child.start_at and not child.pid:
-                child.start_at = None if self._may_start(child.name) else now + START_DELAY_S
+                child.start_at = None if self._may_start(child.name) else now + BLOCKED_START_POLL_INTERVAL_S
                 if child.start_at is None:
                     self._start(child, now)
 
@@ -221,14 +221,14 @@ class Children:
         os.close(child.pidfd)
         child.pid, child.pidfd = 0, -1
         if not child.stopping and not child.replaced:
-            steady = now - child.started_at >= STEADY_S
+            steady = now - child.started_at >= BACKOFF_RESET_AFTER_S
             child.backoff_s = 0.0 if steady or child.backoff_s == 0.0 else min(child.backoff_s * 2, MAX_BACKOFF_S)
             child.start_at = now + child.backoff_s
             child.backoff_s = child.backoff_s or MIN_BACKOFF_S
         self._on_exit(child, status)
 
-    def hanging(self, now: float) -> list[str]:
-        """Return the children that have been stopped by a signal, or told to exit, for at least `HANG_LIMIT_S`.
+    def find_hung(self, now: float) -> list[str]:
+        """Return the children that have been stopped by a signal, or told to exit, for at least `HANG_TIMEOUT_S`.
 
         The time counts from the first call that found the child in this state.
         """
@@ -236,9 +236,9 @@ class Children:
             item for item in self.running().items() if self.table[item[0]].stopping or process_state(item[1]) == "T"
         ]
         self._hanging_since = {item: self._hanging_since.get(item, now) for item in still}
-        return [name for (name, _), since in self._hanging_since.items() if now - since >= HANG_LIMIT_S]
+        return [name for (name, _), since in self._hanging_since.items() if now - since >= HANG_TIMEOUT_S]
 
-    def _start(self, child: Child, now: float) -> None:
+    def _start(self, child: ChildProcess, now: float) -> None:
         path = self._log / f"{child.name}.log"
         try:
             self._log.mkdir(parents=True, exist_ok=True)
@@ -254,7 +254,7 @@ class Children:
             pid = os.fork()
         except OSError as problem:  # fork fails for now; the existing processes must keep running
             log(f"process {child.name} cannot be started: {problem}; the sentinel tries again")
-            child.start_at = now + START_RETRY_S
+            child.start_at = now + START_RETRY_INTERVAL_S
             signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
             return
         if pid == 0:
@@ -266,19 +266,19 @@ class Children:
             log(f"process {child.name} cannot be watched: {problem}; it is killed and started again")
             os.kill(pid, signal.SIGKILL)  # noqa: TID251 - its own child
             os.waitpid(pid, 0)
-            child.start_at = now + START_RETRY_S
+            child.start_at = now + START_RETRY_INTERVAL_S
             return
         child.pid, child.pidfd, child.started_at = pid, pidfd, now
         self._on_started(child)
 
     def _environment(self, name: str) -> dict[str, str]:
-        if name == DAEMON:
+        if name == DAEMON_PROCESS_NAME:
             return daemon_environment(self.proxy) | ({TOOLS_CGROUP: str(self.groups.tools)} if self.groups else {})
-        if name.startswith(HOST_PREFIX):
+        if name.startswith(HOST_PROCESS_PREFIX):
             return quorate_environment() | self.proxy.for_quorate()
         return etcd_environment() if name in {"etcd", "temporary-member"} else quorate_environment()
 
-    def _run_program(self, child: Child, output_path: Path, parent: int) -> None:
+    def _run_program(self, child: ChildProcess, output_path: Path, parent: int) -> None:
         """Set up the forked child and exec its program. Never returns."""
         try:
             os.setsid()
@@ -299,7 +299,7 @@ class Children:
             else:
                 reset_priority()
                 if self.groups is not None:
-                    join_cgroup(self.groups.hosts if child.name.startswith(HOST_PREFIX) else self.groups.tools)
+                    join_cgroup(self.groups.hosts if child.name.startswith(HOST_PROCESS_PREFIX) else self.groups.tools)
             with contextlib.suppress(OSError):  # without it, the process merely uses more CPU time
                 kernel.set_timer_slack(ETCD_TIMER_SLACK_US if child.name == "etcd" else DEFAULT_TIMER_SLACK_US)
             self._confine(child)

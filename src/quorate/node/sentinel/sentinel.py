@@ -35,20 +35,20 @@ from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimit
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, HeartbeatTiming
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
-from quorate.node.hardening import harden, lock_for_process, log
+from quorate.node.hardening import acquire_process_lock, harden, log
 from quorate.node.sentinel.address_guard import SentinelAddressGuard
 from quorate.node.sentinel.agent_stop import AgentStopper
 from quorate.node.sentinel.daemon_connection import DaemonConnection
 from quorate.node.sentinel.drills import DrillRunner, peer_addresses
 from quorate.node.sentinel.fabric_routes import FabricRoutes
 from quorate.node.sentinel.freezer import Freezer
-from quorate.node.sentinel.hand_over import HandOver, Settings, ShutdownState
+from quorate.node.sentinel.hand_over import ConfigMessage, HandOverState, ShutdownState
 from quorate.node.sentinel.handles import HandleRegistry, boot_id
 from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.heartbeat_sockets import AddressAnnouncer, HeartbeatSockets
-from quorate.node.sentinel.loop import Output, Send, SentinelLoop
-from quorate.node.sentinel.next_program import CONTINUE_OPTION, TRY_OPTION, Reexecutor, dry_run_resume, take_over
-from quorate.node.sentinel.node_processes import NodeProcesses
+from quorate.node.sentinel.loop import Output, SendDatagram, SentinelLoop
+from quorate.node.sentinel.next_program import DRY_RUN_OPTION, RESUME_OPTION, Reexecutor, dry_run_resume, take_over
+from quorate.node.sentinel.node_processes import ProcessSupervisor
 from quorate.node.sentinel.path_reports import PathReporter
 from quorate.node.sentinel.processes import STOP_SIGNALS
 from quorate.node.sentinel.startup_config import StartupConfig
@@ -61,15 +61,15 @@ from quorate.wire.lease_page import LeaseWriter, incarnation_hash
 
 TERMINATE_LOG_PREFIX: Final = "killing all programs and removing all addresses"
 """The prefix of the log line about terminating all resources. The lab counts these lines."""
-STOPPING: Final = "the node is stopping"
+NODE_STOPPING_REASON: Final = "the node is stopping"
 CHILD_STOP_TIMEOUT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a child. A hung child must not keep the node from stopping."""
 CHECK_INTERVAL_S: Final = 0.04
 """Seconds between two checks of processes, paths and routes. A lost network is only noticed after several heartbeats.
 """
-QUIET_CHECK_INTERVAL_S: Final = 0.5
+IDLE_CHECK_INTERVAL_S: Final = 0.5
 """Seconds between two checks while no path is about to be lost, or has just returned."""
-STALL_S: Final = 0.3
+STALL_THRESHOLD_S: Final = 0.3
 """A step that is this many seconds late means that the sentinel, and perhaps the whole machine, has stalled."""
 BIND_RETRY_INTERVAL_S: Final = 2.0
 """Seconds between two checks for addresses of this node that appear late, and for routes that the kernel removed."""
@@ -86,7 +86,7 @@ class Sentinel:
     """
 
     def __init__(
-        self, file_paths: FilePaths, options: dict[str, object], lock: int, previous: HandOver | None = None
+        self, file_paths: FilePaths, options: dict[str, object], lock: int, previous: HandOverState | None = None
     ) -> None:
         """`lock` is the lock file's descriptor. `previous` is the state from before a re-exec.
 
@@ -120,7 +120,7 @@ class Sentinel:
         )
         self._lease_page = LeaseWriter(file_paths.lease_page)
         if previous is None:
-            session, ended = int.from_bytes(os.urandom(7)) + 1, self._handles_server.wait_for_leftovers()
+            session, ended = int.from_bytes(os.urandom(7)) + 1, self._handles_server.wait_for_orphans()
             self._watchdog.take_over()
             self._lease_page.write(0, 0.0)
         else:
@@ -165,7 +165,7 @@ class Sentinel:
             self._on_daemon_connected,
             previous.service if previous else -1,
         )
-        self._processes = NodeProcesses(
+        self._processes = ProcessSupervisor(
             file_paths,
             options,
             known.timings,
@@ -192,7 +192,7 @@ class Sentinel:
             self._daemon_connection.send,
             self._processes.become_stand_in,
         )
-        self._settings: dict[type, Settings] = {}
+        self._settings: dict[type, ConfigMessage] = {}
         """The last message of each kind about the peers, their timings, and the groups."""
         self._lease_renewed = False
         self._stepped_at = boot_time_s()
@@ -222,7 +222,7 @@ class Sentinel:
             self._resume(previous, now)
         self._processes.start(now)
 
-    def _resume(self, previous: HandOver, now: float) -> None:
+    def _resume(self, previous: HandOverState, now: float) -> None:
         for message in previous.messages:
             self._handle_message(message)
         self.loop.resume(previous.loop, now)
@@ -236,7 +236,7 @@ class Sentinel:
             self._stop_node()
         log("the sentinel has replaced its program; no lease has expired")
 
-    def _state(self) -> HandOver | None:
+    def _state(self) -> HandOverState | None:
         """Return the state to pass on in a re-exec, or None while an operation in progress prevents that."""
         loop, daemon, hosts = (
             self.loop.state(),
@@ -245,7 +245,7 @@ class Sentinel:
         )
         if loop is None or daemon is None or hosts is None:
             return None
-        return HandOver(
+        return HandOverState(
             loop=loop,
             messages=tuple(self._settings.values()),
             children=self._processes.children.state(),
@@ -271,7 +271,9 @@ class Sentinel:
         for callback in dict.fromkeys(key.data for key, _ in ready):  # all heartbeat sockets have the same callback
             callback()
         now = boot_time_s()
-        if now - max(self._stepped_at, wake_at) > STALL_S:  # the machine can also stall while the sentinel works
+        if (
+            now - max(self._stepped_at, wake_at) > STALL_THRESHOLD_S
+        ):  # the machine can also stall while the sentinel works
             self._processes.hang_detector.on_stall(now)
             self.loop.exchange.paths.record_stall(now)
         self._stepped_at = now
@@ -285,7 +287,7 @@ class Sentinel:
         self._watchdog.step(safe=self.loop.lease.is_safe(now))
         if now >= min(due[1:]) or self._needs_check(now):
             self._checked_at = now
-            self._check(now)
+            self._run_periodic_checks(now)
         may_still_end = self._handles_server.is_terminating and bool(self._kill_at)
         self.done = self._stopping and not self._processes.children.running() and not may_still_end
 
@@ -294,11 +296,9 @@ class Sentinel:
         if since_s < CHECK_INTERVAL_S:
             return False
         paths, lost = self.loop.exchange.paths, self._path_reporter.lost
-        return (
-            since_s >= QUIET_CHECK_INTERVAL_S or paths.is_any_late(now) or (bool(lost) and lost != paths.lost_paths())
-        )
+        return since_s >= IDLE_CHECK_INTERVAL_S or paths.is_any_late(now) or (bool(lost) and lost != paths.lost_paths())
 
-    def _check(self, now: float) -> None:
+    def _run_periodic_checks(self, now: float) -> None:
         self._processes.check(now)
         if now >= self._bind_at:
             self._bind_at = now + BIND_RETRY_INTERVAL_S
@@ -332,7 +332,7 @@ class Sentinel:
     def _execute(self, outputs: list[Output]) -> None:
         for output in outputs:
             match output:
-                case Send(node=node, network=network, frame=frame):
+                case SendDatagram(node=node, network=network, frame=frame):
                     self._network.send(node, network, frame)
                 case Report():
                     self._daemon_connection.send(output)
@@ -510,7 +510,7 @@ class Sentinel:
             self._stop_node()
         else:
             if self.loop.lease.suspension is not None:  # frozen groups cannot stop gracefully
-                self.loop.terminate(STOPPING, boot_time_s())
+                self.loop.terminate(NODE_STOPPING_REASON, boot_time_s())
             self._stop_deadline = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
             self._limit_suspension()
             self._daemon_connection.send(channel.StopNode())
@@ -519,7 +519,7 @@ class Sentinel:
         self._stopping = True
         self._stop_deadline = 0.0
         self._kill_at = boot_time_s() + CHILD_STOP_TIMEOUT_S
-        self.loop.terminate(STOPPING, boot_time_s())
+        self.loop.terminate(NODE_STOPPING_REASON, boot_time_s())
         self._execute_outputs()
         for name in list(self._processes.children.table):
             self._processes.children.stop(name)
@@ -555,7 +555,7 @@ def main() -> int:
     With `--continue`, resume after a re-exec. With `--try`, only test that resuming would work.
     """
     file_paths = FilePaths.from_environment()
-    if TRY_OPTION in sys.argv:
+    if DRY_RUN_OPTION in sys.argv:
         dry_run_resume(file_paths, boot_time_s())
         return 0
     if not file_paths.identity.exists():
@@ -568,13 +568,13 @@ def main() -> int:
         return 4
     previous = None
     try:
-        if CONTINUE_OPTION in sys.argv:
+        if RESUME_OPTION in sys.argv:
             harden(_read_options(file_paths))  # the lease depends on this program as soon as it has taken over
             previous = take_over(file_paths, int(sys.argv[-1]))
         # Take the lock before any file is read or changed: a second sentinel would terminate the first one's programs
         # and addresses. Wait for a previous sentinel that is still exiting, because a stop is reported as finished as
         # soon as the daemon has exited.
-        lock = previous.lock if previous else lock_for_process(file_paths.sentinel_lock, 2 * CHILD_STOP_TIMEOUT_S)
+        lock = previous.lock if previous else acquire_process_lock(file_paths.sentinel_lock, 2 * CHILD_STOP_TIMEOUT_S)
         if lock is None:
             log("this node already runs; nothing was changed")
             return 1

@@ -22,17 +22,17 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import QuorumStorageKind
 from quorate.node.context import NodeContext
-from quorate.node.etcd.witness_log import SeenWitnessLog
+from quorate.node.etcd.witness_log import WitnessLogPositionFile
 from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.log import log
 from quorate.node.quorum.light_config import light_witness_problems
 from quorate.node.quorum.storage_check import quorum_storage_problems
-from quorate.node.quorum.witness_check import witness_problems
+from quorate.node.quorum.witness_check import check_witness_reachable
 from quorate.node.service.hosts import HostConnections
-from quorate.node.service.node_checks import NodeChecks
-from quorate.node.service.support_data import SupportData
-from quorate.node.tasks.disk_claims import claim_problems
-from quorate.node.validation.facts import collect_facts, mtu_by_address, resolve
+from quorate.node.service.node_checks import PreflightRunner
+from quorate.node.service.support_data import SupportDataCollector
+from quorate.node.tasks.disk_claims import quorum_disk_conflicts
+from quorate.node.validation.facts import collect_facts, mtu_by_address, resolve_host_names
 from quorate.node.validation.probes import send_probes
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
@@ -46,8 +46,8 @@ if TYPE_CHECKING:
     from quorate.control.execution.context import CacheChangeNotifier
     from quorate.control.execution.resource_types import TypeCatalogue
 
-RETRY_INTERVAL_S = 0.3
-STORAGE_TIMEOUT_S = 5.0
+METRICS_RETRY_INTERVAL_S = 0.3
+STORAGE_CHECK_TIMEOUT_S = 5.0
 """How long to wait for a quorum storage to respond. Slower storage counts as unfit."""
 
 
@@ -81,11 +81,11 @@ class ApiContext:
         self._votes_waiting = votes_waiting
         self._stop_node = stop_node
         self.control = hosts.control
-        self.newest_witness_log = SeenWitnessLog(context.file_paths.seen_witness_log).newest
-        self.check_node = NodeChecks().run
+        self.newest_witness_log = WitnessLogPositionFile(context.file_paths.seen_witness_log).newest
+        self.check_node = PreflightRunner().run
         self.workers = {name: WorkerProcess(name, limits) for name, limits in WORKER_LIMITS.items()}
         self.plan_lock = asyncio.Lock()
-        self._support = SupportData(context.file_paths, context.view, secret_keys, self.workers["logs"])
+        self._support = SupportDataCollector(context.file_paths, context.view, secret_keys, self.workers["logs"])
         self.read_log, self.read_resource_log = self._support.read_log, self._support.read_resource_log
         self.console_port = context.settings.console_port
         self.signer = CertificateSigner(context.file_paths)
@@ -138,11 +138,11 @@ class ApiContext:
         """Check from this node whether a quorum storage is usable, and return all its problems."""
         file_paths = self._context.file_paths
         if kind == "witness":
-            return await witness_problems(file_paths, path)
+            return await check_witness_reachable(file_paths, path)
         if kind == "share" or kind == "s3" or kind == "azure":  # noqa: PLR1714 - so that the type is narrowed
             return await light_witness_problems(file_paths, kind, path, self._context.identity.cluster_id)
-        claimed = await claim_problems(self.store, path) if kind == "block_device" else ()
-        return claimed or await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
+        claimed = await quorum_disk_conflicts(self.store, path) if kind == "block_device" else ()
+        return claimed or await quorum_storage_problems(kind, path, timeout_s=STORAGE_CHECK_TIMEOUT_S)
 
     async def machine_facts(self, wait_s: float) -> MachineFacts:
         """Collect this machine's facts for cluster validation, including etcd's mean fsync time."""
@@ -156,7 +156,7 @@ class ApiContext:
         """Send probe packets to machines that want to join, and resolve their names."""
         with contextlib.suppress(ValueError, LookupError, OverflowError, struct.error):  # the plan is invalid
             sent, names = await asyncio.gather(
-                send_probes(plan, mtu_by_address()), resolve(target.host_name for target in plan.machines)
+                send_probes(plan, mtu_by_address()), resolve_host_names(target.host_name for target in plan.machines)
             )
             return replace(sent, names=names)
         return SentProbes()
@@ -165,12 +165,12 @@ class ApiContext:
         """Return etcd's total fsync time and count. Retry for up to `wait_s`, because each request times out fast."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(wait_s):
-                while endpoint := self._context.own_member_url():
+                while endpoint := self._context.local_member_url():
                     try:
                         return parse_fsync_metrics(await self._context.etcd_client.http_get(endpoint, "/metrics"))
                     except EtcdError as problem:
                         log.info("validation", detail=f"the etcd member did not tell its speed: {problem!r}")
-                    await asyncio.sleep(RETRY_INTERVAL_S)
+                    await asyncio.sleep(METRICS_RETRY_INTERVAL_S)
         return None
 
     def vote_change_blocker(self) -> str:

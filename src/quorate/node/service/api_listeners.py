@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from quorate.api.listeners.server import ApiServer, ConsoleSocket
     from quorate.control.events.stream import EventBus
 
-START_TIMEOUT_S: Final = 0.5
+LEASE_WAIT_TIMEOUT_S: Final = 0.5
 """How long the API's start waits for the node's lease to be safe. A new daemon needs the CPU to renew it."""
 
 
@@ -61,7 +61,7 @@ class ApiListeners:
     async def _serve(self) -> None:
         await self.stop()  # an attempt that has failed may have opened some listeners
         with contextlib.suppress(TimeoutError):  # a node without a store or a lease needs an API, too
-            async with asyncio.timeout(START_TIMEOUT_S):
+            async with asyncio.timeout(LEASE_WAIT_TIMEOUT_S):
                 await self._run_loop.lease_is_safe.wait()
         server_type, tls_paths, bus_type = await in_thread(_load_server)
         context, api = self._context, self._api
@@ -70,7 +70,7 @@ class ApiListeners:
             with context.supervisor.catch_errors("events"):
                 api.event_bus.observe(context.view, context.wall_time(), None)  # start from the current state
         self._server = server_type()
-        addresses = set(context.own_spec().addresses.values())
+        addresses = set(context.local_spec().addresses.values())
         tcp = [(address, context.settings.api_port) for address in sorted(addresses)]
         tls = tls_paths.in_directory(context.file_paths.pki)
         console = await in_thread(_load_console, context)
@@ -86,7 +86,7 @@ class ApiListeners:
         """Return a warning if the web console failed to start on the last browser request, else None."""
         if self._console_proxy is None or not self._console_proxy.start_has_failed:
             return None
-        node, file = self._context.own_spec().name, self._context.file_paths.log / "console.log"
+        node, file = self._context.local_spec().name, self._context.file_paths.log / "console.log"
         return warning("console_not_started", where=f"node.{node}", node=node, log=file)
 
     def use_cluster_addresses(self, addresses: tuple[str, ...]) -> None:
@@ -136,7 +136,7 @@ class ApiListeners:
             self._listen_at_new_addresses()
 
     def _listen_at_new_addresses(self) -> None:
-        if new := set(self._context.own_spec().addresses.values()) - self._own_addresses:
+        if new := set(self._context.local_spec().addresses.values()) - self._own_addresses:
             self._own_addresses |= new
             self._run_loop.supervise("API", lambda: self._listen(sorted(new)))
 

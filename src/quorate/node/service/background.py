@@ -14,19 +14,19 @@ from quorate.model.backup.archive import BackupArchive
 from quorate.model.problems import Problem
 from quorate.model.records import StoreSnapshot, WatchBatch
 from quorate.node.context import NodeContext
-from quorate.node.etcd.member_age import MemberAge
+from quorate.node.etcd.member_age import RollbackGuard
 from quorate.node.etcd.member_health import MemberHealthTask
-from quorate.node.etcd.port_check import PortCheck
+from quorate.node.etcd.port_check import PortConflictDetector
 from quorate.node.keys.certificate_renewal import CertificateRenewalTask
-from quorate.node.keys.key_activation import KeyActivation
-from quorate.node.keys.key_replacement import KeyReplacementTask
+from quorate.node.keys.key_activation import KeyActivator
+from quorate.node.keys.key_replacement import KeyRotationTask
 from quorate.node.log_size import limit_log_sizes
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_context import ApiContext
 from quorate.node.service.api_listeners import ApiListeners
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.node.service.hosts import HostConnections
-from quorate.node.service.own_eviction import OwnEviction
+from quorate.node.service.own_eviction import SelfEvictionHandler
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.upgrade import UpgradeTask
@@ -34,7 +34,7 @@ from quorate.node.tasks.alerts import AlertTask
 from quorate.node.tasks.availability import AvailabilityTask
 from quorate.node.tasks.backups import BackupTask
 from quorate.node.tasks.checkpoints import CheckpointTask
-from quorate.node.tasks.checks import CheckTask
+from quorate.node.tasks.checks import NodeCheckTask
 from quorate.node.tasks.cluster_certificate import ClusterCertificateTask
 from quorate.node.tasks.compaction import CompactionTask
 from quorate.node.tasks.disk_space import DiskSpaceTask
@@ -43,7 +43,7 @@ from quorate.node.tasks.evictions import EvictionTask
 from quorate.node.tasks.fencing import FencingTask
 from quorate.node.tasks.incidents import IncidentTask
 from quorate.node.tasks.installed_version import watch_installed_version
-from quorate.node.tasks.leftovers import LeftoverTask
+from quorate.node.tasks.leftovers import StrayResourceProbeTask
 from quorate.node.tasks.local_alerts import LocalAlertTask
 from quorate.node.tasks.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.networks import NetworkTask
@@ -71,12 +71,12 @@ class BackgroundTasks:
         context: NodeContext,
         *,
         run_loop: RunLoop,
-        decisions: DaemonDecisions,
+        decisions: DaemonStateMachine,
         hosts: HostConnections,
         peers: PeerEndpoints,
         api: ApiContext,
         listeners: ApiListeners,
-        own_eviction: OwnEviction,
+        own_eviction: SelfEvictionHandler,
         quorum: QuorumResourceTask,
         is_stopping: Callable[[], bool],
     ) -> None:
@@ -92,9 +92,9 @@ class BackgroundTasks:
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
         self.servers = UnmanagedServerTask(context, os.getppid())
-        self.checks = CheckTask(context)
+        self.checks = NodeCheckTask(context)
         self.types = TypeReportTask(context, lambda: api.types, lambda: self.leftovers.found)
-        self.leftovers: LeftoverTask = LeftoverTask(
+        self.leftovers: StrayResourceProbeTask = StrayResourceProbeTask(
             context, lambda resource, may_stop: hosts.search(resource, may_stop=may_stop), self.types.wake.trigger
         )
         self.fencing = FencingTask(context, api.agents, api.secret_keys)
@@ -113,16 +113,16 @@ class BackgroundTasks:
         self.store_snapshot = StoreSnapshotTask(context, self._pack_snapshot)
         self.read_position = ReadPositionTask(context)
         self.upgrade = UpgradeTask(context, api, listeners.listening)
-        self.member_age = MemberAge(context, self._is_ahead, self._is_listed)
-        self.shared_keys = KeyReplacementTask(
+        self.member_age = RollbackGuard(context, self._has_store_lost_changes, self._is_etcd_member)
+        self.shared_keys = KeyRotationTask(
             context,
             listeners.fetch_keys,
-            KeyActivation(context, listeners.reload_certificate, quorum.reload_cas).activate,
+            KeyActivator(context, listeners.reload_certificate, quorum.reload_cas).activate,
             own_eviction.on_evicted,
             on_keys_ready,
         )
         decisions.update_keys(known=False)
-        self.ports = PortCheck(context)
+        self.ports = PortConflictDetector(context)
         self.disk_space = DiskSpaceTask(context, lambda: api.types)
         self.member_health = MemberHealthTask(
             context,
@@ -148,10 +148,10 @@ class BackgroundTasks:
             run_loop.on_command_not_sent,
         )
 
-    async def _is_ahead(self) -> bool:
+    async def _has_store_lost_changes(self) -> bool:
         return await self.read_position.is_ahead() or await self.store_snapshot.is_ahead()
 
-    async def _is_listed(self, member: str) -> bool:
+    async def _is_etcd_member(self, member: str) -> bool:
         try:
             return any(
                 f"{one.id:x}" == member
@@ -245,7 +245,7 @@ class BackgroundTasks:
 
         view = self._context.view
         cluster = view.cluster.record if view.cluster is not None else self._context.saved_cluster.cluster
-        name, at = self._context.own_spec().name, self._context.wall_time()
+        name, at = self._context.local_spec().name, self._context.wall_time()
         return await in_thread(build_archive, snapshot, cluster, name, at, "", "this node's copy")
 
 

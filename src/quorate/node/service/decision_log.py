@@ -9,7 +9,7 @@ from quorate.model.resources.workload import Assignment
 from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s
 
-MIN_REPEAT_S: Final = 1.0
+MIN_REPEAT_INTERVAL_S: Final = 1.0
 """The minimum interval between two log lines about the same decision."""
 
 ROUTINE_DECISIONS: Final = frozenset({"renew by reading"})
@@ -29,7 +29,7 @@ class DecisionLog:
         The same decision is logged at most once a second, because some are repeated at every retry.
         """
         now_s, key = boot_time_s(), (rule, branch, node, detail)
-        self._logged_at = {known: at for known, at in self._logged_at.items() if now_s - at < MIN_REPEAT_S}
+        self._logged_at = {known: at for known, at in self._logged_at.items() if now_s - at < MIN_REPEAT_INTERVAL_S}
         if key in self._logged_at:
             return
         self._logged_at[key] = now_s

@@ -30,7 +30,7 @@ def abandon_replaced_store(context: NodeContext) -> bool:
     return True
 
 
-def replaced_node_problems(context: NodeContext) -> list[Problem]:
+def split_brain_problems(context: NodeContext) -> list[Problem]:
     """Return an error for each node that may still run groups from before a forced quorum."""
     nodes = {one.peer.node for one in peers_on_older_timeline(context.known_epoch, context.heard()) if one.up}
     nodes |= set() if context.is_up() else context.membership.replaced_nodes

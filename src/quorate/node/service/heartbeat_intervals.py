@@ -12,7 +12,7 @@ from quorate.node.context import NodeContext
 from quorate.wire import sentinel_channel as channel
 
 
-class HeartbeatIntervals:
+class HeartbeatIntervalUpdater:
     """Computes the intervals of this node's heartbeats, and sends them to the sentinel."""
 
     def __init__(self, context: NodeContext) -> None:

@@ -26,7 +26,7 @@ from quorate.wire import host_channel as channel
 
 CONTROL_TIMEOUT_S: Final = 8.0
 """The timeout of a control operation. It is shorter than that of a node that has forwarded the request."""
-RETRY_S = 0.02
+RECONNECT_INTERVAL_S = 0.02
 
 _REASONS = {
     "moved": channel.OfflineReason.MOVE,
@@ -45,7 +45,7 @@ InventoryCallback = Callable[[str, frozenset[str]], None]
 It is called after the state of each of these resources was reported. All other resources of this host are stopped."""
 
 
-class RelatedNames(LocalValue):
+class ResourceContext(LocalValue):
     """What a resource host must know beyond a resource's spec: its group, cluster, node and dependencies."""
 
     group: str = ""
@@ -58,8 +58,8 @@ class RelatedNames(LocalValue):
     may_use_disk: bool = True
 
 
-NO_RELATED_NAMES: Final = RelatedNames()
-FindRelatedNames = Callable[[ResourceSpec], RelatedNames]
+EMPTY_RESOURCE_CONTEXT: Final = ResourceContext()
+ResourceContextLookup = Callable[[ResourceSpec], ResourceContext]
 LogCallback = Callable[[str, str, str], None]
 RequestCallback = Callable[[str, channel.RequestToCluster, Callable[[channel.RequestAnswer], None]], None]
 """A callback that gets a host's name, a program's request, and a function that sends the response."""
@@ -76,7 +76,7 @@ class HostConnection:
         on_lost: ContactLostCallback,
         on_inventory: InventoryCallback,
         on_log: LogCallback,
-        related_names: FindRelatedNames = lambda _: NO_RELATED_NAMES,
+        related_names: ResourceContextLookup = lambda _: EMPTY_RESOURCE_CONTEXT,
         node_name: Callable[[int], str] = str,
         on_request: RequestCallback = lambda *_: None,
         on_locks: Callable[[str, Mapping[str, Iterable[str]]], None] = lambda *_: None,
@@ -124,7 +124,7 @@ class HostConnection:
                 pass
             finally:
                 self._drop()
-            await asyncio.sleep(RETRY_S)
+            await asyncio.sleep(RECONNECT_INTERVAL_S)
 
     def _drop(self) -> None:
         if self._writer is not None:
@@ -154,7 +154,7 @@ class HostConnection:
                 self._awaiting_online.pop(resource, None)
                 self._record_maintenance(report)
                 self.running = self.running - {resource} if state.value in STOPPED_STATES else self.running | {resource}
-                self._on_state(resource, state.value, detail, flags_of(report))
+                self._on_state(resource, state.value, detail, flags_from_report(report))
             case channel.InventoryReport(states=running, locks=locks):
                 self._release = report.release
                 self._on_locks(self.name, locks)
@@ -165,7 +165,7 @@ class HostConnection:
                 self.previous_running, self.running = self.running, _running(running)
                 for one in running:
                     self._record_maintenance(one)
-                    self._on_state(one.resource_id, one.state.value, one.detail, flags_of(one))
+                    self._on_state(one.resource_id, one.state.value, one.detail, flags_from_report(one))
                 self.has_reported = True
                 # This call comes last: before all states are known, a part of a group would seem not to run.
                 self._on_inventory(self.name, frozenset(one.resource_id for one in running))
@@ -266,7 +266,7 @@ class HostConnection:
             return None
         request = next(self._request_ids)
         self._pending[request] = asyncio.get_running_loop().create_future()
-        opened = open_message(spec, self._find_related_names(spec)) if spec is not None else None
+        opened = build_open_message(spec, self._find_related_names(spec)) if spec is not None else None
         self._write(channel.Search(request, resource, opened, may_stop))
         try:
             response = await self._pending[request]
@@ -293,7 +293,7 @@ class HostConnection:
         if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes
             spec = replace(spec, properties={name: one for name, one in spec.properties.items() if name not in unknown})
             self._on_log(spec.id, "warning", f"{', '.join(unknown)} has no effect before `quorate node restart`")
-        wanted = open_message(spec, self._find_related_names(spec), maintained=maintained)
+        wanted = build_open_message(spec, self._find_related_names(spec), maintained=maintained)
         if self._writer is not None and self._opened.get(spec.id) != wanted:
             self._opened[spec.id] = wanted
             self._open_resources.add(spec.id)
@@ -307,7 +307,7 @@ class HostConnection:
             self._writer.write(channel.encode(message))
 
 
-def flags_of(state: channel.State) -> ResourceFlags:
+def flags_from_report(state: channel.State) -> ResourceFlags:
     """Return the flags that a resource type reports together with the state of a resource."""
     embedded = state.detail or "no detail" if state.failure is channel.FailureKind.EMBEDDED else ""
     network = state.failure is channel.FailureKind.NETWORK_LOSS
@@ -329,8 +329,8 @@ def _running(states: Iterable[channel.State]) -> frozenset[str]:
     return frozenset(one.resource_id for one in states if one.state.value not in STOPPED_STATES)
 
 
-def open_message(
-    spec: ResourceSpec, related_names: RelatedNames = NO_RELATED_NAMES, *, maintained: bool = False
+def build_open_message(
+    spec: ResourceSpec, related_names: ResourceContext = EMPTY_RESOURCE_CONTEXT, *, maintained: bool = False
 ) -> channel.Open:
     """Build the `Open` message, which instantiates or updates a resource in a resource host."""
     return channel.Open(

@@ -18,9 +18,9 @@ from quorate.model.resources.agents import is_ocf_agent_type
 from quorate.model.resources.clones import instance_id, instance_node, strip_instance_suffix
 from quorate.model.resources.dependency import optional_dependencies, referenced_resources
 from quorate.model.resources.workload import ResourceSpec
-from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.decisions.outputs import SHARED_HOST
-from quorate.node.service.host_connection import HostConnection, RelatedNames
+from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.service.decisions.outputs import SHARED_HOST_NAME
+from quorate.node.service.host_connection import HostConnection, ResourceContext
 
 
 class HostNotifier:
@@ -28,7 +28,7 @@ class HostNotifier:
 
     def __init__(
         self,
-        decisions: DaemonDecisions,
+        decisions: DaemonStateMachine,
         connections: Callable[[], Iterable[HostConnection]],
         connection: Callable[[str], HostConnection],
     ) -> None:
@@ -37,7 +37,7 @@ class HostNotifier:
         self._connection = connection
         self._known: dict[str, ResourceSpec] = {}
 
-    def related_names(self, spec: ResourceSpec) -> RelatedNames:
+    def related_names(self, spec: ResourceSpec) -> ResourceContext:
         """Look up a resource's group, cluster, node, dependencies and replica peers for its resource host."""
         view = self._decisions.view
         group = view.groups.get(spec.group)
@@ -46,7 +46,7 @@ class HostNotifier:
             for other in referenced_resources(spec.depends_on)
         }
         owners = [view.nodes[node].record for node in possible_owner_nodes(view, spec)] if spec.is_replicated else []
-        return RelatedNames(
+        return ResourceContext(
             group.record.name if group is not None else spec.group,
             names,
             view.cluster.record.name if view.cluster is not None else "",
@@ -126,4 +126,4 @@ class HostNotifier:
         for connection in connections:
             connection.close(spec.id, deleted=is_notified)
         if not connections and spec.delete_requires_all_nodes:
-            self._connection(SHARED_HOST).delete_unopened(spec)
+            self._connection(SHARED_HOST_NAME).delete_unopened(spec)

@@ -37,8 +37,8 @@ from quorate.model.base import replace
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.replication import PRIMARY_ONLY_QUORUM, CommitQuorum
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
-from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.decisions.outputs import SHARED_HOST, ReplicaOrder, host_of
+from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.service.decisions.outputs import SHARED_HOST_NAME, ReplicaCommand, resource_host_name
 from quorate.node.service.host_connection import HostConnection, LogCallback
 from quorate.node.service.host_notices import HostNotifier
 from quorate.wire import sentinel_channel as channel
@@ -55,7 +55,7 @@ from quorate.wire.host_channel import (
 from quorate.wire.host_names import OWN_PREFIX, PREVIOUS_PREFIX
 from quorate.wire.program_requests import ProgramAnswer
 
-CHILD_PREFIX = "host-"
+HOST_PROCESS_PREFIX = "host-"
 """The prefix of a host's name in the sentinel's process list."""
 
 
@@ -65,7 +65,7 @@ class HostConnections:
     def __init__(
         self,
         directory: Path,
-        decisions: DaemonDecisions,
+        decisions: DaemonStateMachine,
         on_change: Callable[[], None],
         send_to_sentinel: Callable[[channel.ToSentinel], None],
         on_log: LogCallback,
@@ -103,7 +103,7 @@ class HostConnections:
         """Connect to the running resource hosts. Call this after the first read of etcd. Idempotent."""
         if self._group is None:
             self._group = tasks
-            self.connection(SHARED_HOST)  # the sentinel has already started the shared host
+            self.connection(SHARED_HOST_NAME)  # the sentinel has already started the shared host
             self._connect_dedicated()
 
     def stop(self) -> None:
@@ -129,7 +129,7 @@ class HostConnections:
                 self._on_replica_report,
             )
             self._connections[name] = connection
-            if name != SHARED_HOST:
+            if name != SHARED_HOST_NAME:
                 self._decisions.update_dedicated_host(name, known=False)
                 self._send_to_sentinel(channel.RunHost(name))
             self._tasks[name] = self._spawn(connection.run(), f"host {name}")
@@ -141,7 +141,7 @@ class HostConnections:
 
     def on_processes(self, children: dict[str, int]) -> None:
         """Update from the sentinel's process list, and connect to resource hosts started for a previous daemon."""
-        names = {child.removeprefix(CHILD_PREFIX) for child in children if child.startswith(CHILD_PREFIX)}
+        names = {child.removeprefix(HOST_PROCESS_PREFIX) for child in children if child.startswith(HOST_PROCESS_PREFIX)}
         self._children = frozenset(name for name in names if name.startswith(OWN_PREFIX))
         if self._group is not None:
             self._connect_dedicated()
@@ -175,7 +175,7 @@ class HostConnections:
         A replica stays in its current host until that exits: its standby runs there although the resource is offline,
         and a second instance would work on the same data.
         """
-        specified = self.connection(host_of(spec))
+        specified = self.connection(resource_host_name(spec))
         if not spec.is_replicated:
             return specified
         holders = (one for one in self._connections.values() if spec.id in one.open_resources)
@@ -189,11 +189,11 @@ class HostConnections:
                 if known[resource].record.type == "ip_address":
                     connection.announce(resource)
 
-    def send_replica_order(self, wanted: ReplicaOrder) -> None:
+    def send_replica_order(self, wanted: ReplicaCommand) -> None:
         """Send a replication command, such as follow or resync, to the resource host of a replicated resource."""
         spec, view = wanted.spec, self._decisions.view
         connection = self._host_for(spec)
-        if self._previous_hosts_missing():  # the primary may run there
+        if self._awaits_previous_release_hosts():  # the primary may run there
             self._waiting_replicas.add(spec.id)
             return
         known = view.assignments.get(spec.group)
@@ -275,7 +275,7 @@ class HostConnections:
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
         """Notify the resource hosts that these resources may soon be started on this node."""
         for spec in specs:
-            if not self._previous_hosts_missing():
+            if not self._awaits_previous_release_hosts():
                 self._host_for(spec).prepare(spec)
 
     async def search(self, resource: str, *, may_stop: bool) -> str | None:
@@ -289,13 +289,17 @@ class HostConnections:
             return None  # it is still stopping
         known = self._decisions.view.resources.get(resource)
         spec = known.record if known is not None else None
-        return await self.connection(host_of(spec) if spec else SHARED_HOST).search(resource, spec, may_stop=may_stop)
+        return await self.connection(resource_host_name(spec) if spec else SHARED_HOST_NAME).search(
+            resource, spec, may_stop=may_stop
+        )
 
     def stop_unused_hosts(self) -> None:
         """Stop each single-resource host process whose resource was deleted or no longer needs it."""
         if len(self._connections) == 1:
             return
-        wanted = {host_of(known.record) for known in self._decisions.view.resources.values()} | {SHARED_HOST}
+        wanted = {resource_host_name(known.record) for known in self._decisions.view.resources.values()} | {
+            SHARED_HOST_NAME
+        }
         for name in [
             name
             for name, connection in self._connections.items()
@@ -305,7 +309,7 @@ class HostConnections:
             self._forget_replicas(self._connections.pop(name))
             self.locks.restore(name, {})
             self._decisions.forget_dedicated_host(name)
-            self._send_to_sentinel(channel.EndProcess(f"{CHILD_PREFIX}{name}"))
+            self._send_to_sentinel(channel.EndProcess(f"{HOST_PROCESS_PREFIX}{name}"))
 
     def _forget_replicas(self, connection: HostConnection) -> None:
         """Keep a resource host's replicas from being promoted until they are reopened, perhaps in another host."""
@@ -320,7 +324,7 @@ class HostConnections:
         if connections:
             return connections
         known = self._decisions.view.resources.get(resource)
-        return [self._host_for(known.record) if known else self.connection(SHARED_HOST)]
+        return [self._host_for(known.record) if known else self.connection(SHARED_HOST_NAME)]
 
     def _on_state(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags) -> None:
         self._delayed_reports.pop(resource, None)  # the new report replaces a delayed one
@@ -388,7 +392,7 @@ class HostConnections:
 
     def _resources_of(self, host: str) -> frozenset[str]:
         view = self._decisions.view.resources
-        specified = {resource for resource, known in view.items() if host_of(known.record) == host}
+        specified = {resource for resource, known in view.items() if resource_host_name(known.record) == host}
         # The instance of a node that was declared down has left the cache, but the daemon may still think that it runs.
         specified |= {instance_id(strip_instance_suffix(resource), self._decisions.node) for resource in specified}
         connection = self._connections.get(host)  # there is no connection if the host was just stopped
@@ -401,7 +405,7 @@ class HostConnections:
     def _on_contact_lost(self, host: str) -> None:
         self._waiting_inventories.pop(host, None)
         self._decide()  # afterwards, the states of the resources count as unknown
-        if host == SHARED_HOST:
+        if host == SHARED_HOST_NAME:
             self._decisions.update_shared_host(ready=False)
         elif host in self._connections:
             self._decisions.update_dedicated_host(host, known=False)
@@ -416,10 +420,10 @@ class HostConnections:
         gone. But after an upgrade, a resource can still run in a host of the old release, so the other lists wait until
         all those hosts have reported.
         """
-        if not host.startswith(PREVIOUS_PREFIX) and self._previous_hosts_missing():
+        if not host.startswith(PREVIOUS_PREFIX) and self._awaits_previous_release_hosts():
             self._waiting_inventories[host] = current
             return
-        if host == SHARED_HOST:
+        if host == SHARED_HOST_NAME:
             self._decisions.hosts_ready = True
             self._decisions.update_shared_host(ready=True)
         else:
@@ -447,16 +451,16 @@ class HostConnections:
             self.stop_unused_hosts()
 
     def _take_waiting_inventories(self) -> None:
-        if self._waiting_replicas and not self._previous_hosts_missing():
+        if self._waiting_replicas and not self._awaits_previous_release_hosts():
             replicas, self._waiting_replicas = frozenset(self._waiting_replicas), set()
             self._decisions.on_host_connected(replicas)
             self._decisions.view.all_dirty = True
             self._on_change()
-        if self._waiting_inventories and not self._previous_hosts_missing():
+        if self._waiting_inventories and not self._awaits_previous_release_hosts():
             waiting, self._waiting_inventories = self._waiting_inventories, {}
             for host, current in waiting.items():
                 self._on_inventory(host, current)
 
-    def _previous_hosts_missing(self) -> bool:
+    def _awaits_previous_release_hosts(self) -> bool:
         previous = (name for name in self._children if name.startswith(PREVIOUS_PREFIX))
         return any(name not in self._connections or not self._connections[name].has_reported for name in previous)

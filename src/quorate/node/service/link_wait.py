@@ -22,7 +22,7 @@ from quorate.node.log import log
 CHECK_INTERVAL_S: Final = 0.2
 
 
-def working_addresses() -> frozenset[str] | None:
+def addresses_with_carrier() -> frozenset[str] | None:
     """Return this machine's addresses on interfaces with a carrier; None if the kernel does not report them."""
     found = list_links_and_addresses()
     if found is None:
@@ -31,19 +31,19 @@ def working_addresses() -> frozenset[str] | None:
     return frozenset(a.address for a in found[1] if a.interface_index in carrying)
 
 
-class LinkWait:
+class LinkWaiter:
     """Waits at startup for this node's network links, then calls `on_ready` once to allow forming a cluster."""
 
     def __init__(
         self,
         context: NodeContext,
         on_ready: Callable[[], None],
-        working: Callable[[], frozenset[str] | None] = working_addresses,
+        working: Callable[[], frozenset[str] | None] = addresses_with_carrier,
     ) -> None:
-        self.missing: tuple[str, ...] = ()
+        self.unusable_networks: tuple[str, ...] = ()
         """The names of the networks for which the node waits now."""
         quiet = context.saved_cluster.networks_without_heartbeats
-        self._addresses = {name: at for name, at in context.own_spec().addresses.items() if name not in quiet}
+        self._addresses = {name: at for name, at in context.local_spec().addresses.items() if name not in quiet}
         self._timeout_s = context.settings.link_wait_s
         self._working = working
         self._on_ready = on_ready
@@ -51,21 +51,23 @@ class LinkWait:
     @property
     def problem(self) -> Problem | None:
         """A warning while this node is waiting for its network links, else None."""
-        if not self.missing:
+        if not self.unusable_networks:
             return None
         return warning(
             "node_waits_for_links",
             where="network",
-            networks=", ".join(self.missing),
-            addresses=", ".join(self._addresses[name] for name in self.missing),
+            networks=", ".join(self.unusable_networks),
+            addresses=", ".join(self._addresses[name] for name in self.unusable_networks),
             limit_s=f"{self._timeout_s:g}",
         )
 
     def check(self) -> bool:
         """Return True if this node can use every network now, or if the kernel does not report its links."""
         usable_addresses = self._working() if self._timeout_s else None
-        self.missing = () if usable_addresses is None else missing(self._addresses, usable_addresses)
-        return not self.missing
+        self.unusable_networks = (
+            () if usable_addresses is None else unusable_networks(self._addresses, usable_addresses)
+        )
+        return not self.unusable_networks
 
     async def run(self) -> None:
         """Wait until all links are up, but not longer than `link_wait_s`. Then call `on_ready`."""
@@ -73,7 +75,7 @@ class LinkWait:
             log.info(
                 "links",
                 detail=f"this node waits up to {self._timeout_s:g} s before it forms a cluster; missing networks: "
-                f"{', '.join(self.missing)}",
+                f"{', '.join(self.unusable_networks)}",
             )
             for _ in range(math.ceil(self._timeout_s / CHECK_INTERVAL_S)):
                 await asyncio.sleep(min(CHECK_INTERVAL_S, self._timeout_s))
@@ -81,12 +83,12 @@ class LinkWait:
                     log.info("links", detail="all networks can be used")
                     break
             else:
-                log.info("links", detail=f"this node continues; missing networks: {', '.join(self.missing)}")
-                self.missing = ()
+                log.info("links", detail=f"this node continues; missing networks: {', '.join(self.unusable_networks)}")
+                self.unusable_networks = ()
         self._on_ready()
 
 
-def missing(addresses: Mapping[str, str], usable_addresses: frozenset[str]) -> tuple[str, ...]:
+def unusable_networks(addresses: Mapping[str, str], usable_addresses: frozenset[str]) -> tuple[str, ...]:
     """Return the names of the networks on which this node's address cannot be used."""
     return tuple(sorted(name for name, text in addresses.items() if not _usable(text, usable_addresses)))
 
@@ -99,7 +101,7 @@ def lost_addresses(
     `quiet` names the networks that carry no heartbeats.
     """
     known_by = {network: address for network, address in addresses.items() if network not in set(quiet)}
-    if usable_addresses is None or len(missing(known_by, usable_addresses)) < len(known_by):
+    if usable_addresses is None or len(unusable_networks(known_by, usable_addresses)) < len(known_by):
         return ()
     return tuple(known_by.values())
 

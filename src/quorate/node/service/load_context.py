@@ -17,18 +17,18 @@ from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import NodeContext, key_prefix
-from quorate.node.etcd.release_check import VERSION_VARIABLE, load_versions
+from quorate.node.etcd.release_check import ETCD_VERSION_ENV_VAR, load_versions
 from quorate.node.log import log
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.runtime.clock import boot_time_s
 from quorate.telemetry import Measurements
 
-PREVENT_QUORUM_VARIABLE = "QUORATE_PREVENT_QUORUM"
+PREVENT_QUORUM_ENV_VAR = "QUORATE_PREVENT_QUORUM"
 """The environment variable that makes a node join an active cluster and never form one.
 
 `quorate node run --prevent-quorum` sets it to 1."""
 
-CAN_RESTART_VARIABLE = "QUORATE_CAN_RESTART"
+CAN_RESTART_ENV_VAR = "QUORATE_CAN_RESTART"
 """The environment variable that `quorate node run --can-restart` sets to 1."""
 
 
@@ -50,14 +50,16 @@ def load_context(file_paths: FilePaths) -> NodeContext:
     )
     etcd_client = EtcdClient((), tls=tls_context(file_paths.pki), connect_s=timings_of(saved.cluster).connect_timeout_s)
     etcd = EtcdStore(etcd_client, generation=identity.store_generation)
-    prevents_quorum = os.environ.get(PREVENT_QUORUM_VARIABLE, "").casefold() in {"1", "true", "yes"}
+    prevents_quorum = os.environ.get(PREVENT_QUORUM_ENV_VAR, "").casefold() in {"1", "true", "yes"}
     membership.may_form = not prevents_quorum
     known = load_versions(file_paths.etcd_versions)
     versions = EtcdReport(
-        installed=os.environ.get(VERSION_VARIABLE, ""), running=known.members.get(identity.name, ""), data=known.data
+        installed=os.environ.get(ETCD_VERSION_ENV_VAR, ""),
+        running=known.members.get(identity.name, ""),
+        data=known.data,
     )
     membership.software = replace(
-        membership.software, can_restart=os.environ.get(CAN_RESTART_VARIABLE) == "1", etcd=versions
+        membership.software, can_restart=os.environ.get(CAN_RESTART_ENV_VAR) == "1", etcd=versions
     )
     measurements = Measurements()
     return NodeContext(

@@ -14,17 +14,17 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.process_setup import quorate_environment
 
-TIMEOUT_S: Final = 2.0
+PREFLIGHT_TIMEOUT_S: Final = 2.0
 """Seconds after which an unresponsive check process is killed."""
-MAX_PROCESSES: Final = 4
+MAX_CONCURRENT_CHECKS: Final = 4
 
 
-class NodeChecks:
+class PreflightRunner:
     """Runs preflight checks on this node, with limited concurrency."""
 
-    def __init__(self, timeout_s: float = TIMEOUT_S) -> None:
+    def __init__(self, timeout_s: float = PREFLIGHT_TIMEOUT_S) -> None:
         self._timeout_s = timeout_s
-        self._slots = asyncio.Semaphore(MAX_PROCESSES)
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_CHECKS)
 
     async def run(self, request: PreflightRequest) -> PreflightResult | None:
         """Run the resource type's check and return its response, or None on a timeout."""

@@ -16,34 +16,34 @@ from quorate.model.cluster.nodes import EvictedNode
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.run_loop import RunLoop
-from quorate.node.service.shutdown import Shutdown, destroyed_suffix
+from quorate.node.service.shutdown import GracefulShutdown, archive_suffix_if_destroyed
 
-UNLIST_TIMEOUT_S: Final = 30.0
+NODE_REMOVAL_TIMEOUT_S: Final = 30.0
 """How long an evicted node waits, after it has left, for the store to unlist it.
 
 After that the cluster removes the node without its help, if it can continue without the node's vote."""
 
 
-class OwnEviction:
+class SelfEvictionHandler:
     """Handles the eviction of this node."""
 
-    def __init__(self, context: NodeContext, run_loop: RunLoop, shutdown: Shutdown) -> None:
+    def __init__(self, context: NodeContext, run_loop: RunLoop, shutdown: GracefulShutdown) -> None:
         self._context = context
         self._run_loop = run_loop
         self._shutdown = shutdown
         self._has_reported = False
 
     @property
-    def unlisted(self) -> bool:
+    def is_removed(self) -> bool:
         """True if the cluster's node list has been read and lacks this node. A corrupt record counts as present."""
         return not self._context.view.authority.is_listed(self._context.node)
 
     def check(self) -> None:
         """Begin shutting down if this node is being evicted or its cluster is being destroyed."""
         context = self._context
-        if self.unlisted:
+        if self.is_removed:
             self._handle_unlisted()
-        elif destroyed_suffix(self._context) and not self._shutdown.in_progress:
+        elif archive_suffix_if_destroyed(self._context) and not self._shutdown.in_progress:
             name = context.saved_cluster.cluster.name
             log.warning(
                 "cluster destroyed", detail=f"cluster {name} is being destroyed; this node stops and keeps its files"
@@ -51,13 +51,13 @@ class OwnEviction:
             self._run_loop.spawn(self._shutdown.run())
         elif is_ready_for_eviction(context.view, context.node) and context.is_up() and not self._shutdown.in_progress:
             log.info("own eviction", detail="this node is evicted: it leaves the cluster")
-            self._run_loop.spawn(self._shutdown.run(after=self.wait_unlisted))
+            self._run_loop.spawn(self._shutdown.run(after=self.wait_until_removed))
 
-    async def wait_unlisted(self) -> None:
+    async def wait_until_removed(self) -> None:
         """Wait until the cluster no longer lists this node. Its etcd member keeps running meanwhile."""
         try:
-            async with asyncio.timeout(UNLIST_TIMEOUT_S):
-                while not self.unlisted:
+            async with asyncio.timeout(NODE_REMOVAL_TIMEOUT_S):
+                while not self.is_removed:
                     await self._context.stepped()
         except TimeoutError:
             log.warning(

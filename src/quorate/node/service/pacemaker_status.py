@@ -15,7 +15,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.agents import ocf_instance_name
 from quorate.model.resources.workload import ResourceSpec
 
-ROLES: Final = {"online": "Started", "stopping": "Started"}
+PACEMAKER_ROLE_BY_STATE: Final = {"online": "Started", "stopping": "Started"}
 """The role of a resource in Pacemaker, by its state. All other states: Stopped."""
 
 
@@ -42,7 +42,7 @@ def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) 
     resources = list[str]()
     for spec in sorted(view.resources_of.get(group, {}).values(), key=lambda spec: spec.id):
         own = _owner_instance(view, spec, "Promoted" if spec.is_replicated or spec.id in primaries else "Started")
-        for instance in (own, *_standbys(view, spec)):
+        for instance in (own, *_in_sync_standbys(view, spec)):
             resources += _resource_xml(view, spec, instance)
     lines = ("<pacemaker-result>", "<nodes>", *nodes, "</nodes>", "<resources>", *resources, "</resources>")
     return "\n".join((*lines, '<status code="0" message="OK"/>', "</pacemaker-result>", "")).encode()
@@ -58,11 +58,11 @@ def _owner_instance(view: ClusterView, spec: ResourceSpec, active_role: str) -> 
         return ResourceInstance(0, "Stopped")  # a previous primary may have written the status
     known = status.record.resources.get(spec.id) if status is not None else None
     state = known.state if known is not None else "offline"
-    active = ROLES.get(state, "Stopped") == "Started"
+    active = PACEMAKER_ROLE_BY_STATE.get(state, "Stopped") == "Started"
     return ResourceInstance(owner if active else 0, active_role if active else "Stopped", failed=state == "failed")
 
 
-def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstance]:
+def _in_sync_standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstance]:
     assignment, up = view.assignments.get(spec.group), view.authority.up()
     if assignment is None or assignment.record.phase != "run":
         return

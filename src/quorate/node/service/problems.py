@@ -15,25 +15,25 @@ from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 from quorate.model.quorum.store_member import EtcdMemberStatus
-from quorate.node.config.settings import password_problem
+from quorate.node.config.settings import check_proxy_password_exposure
 from quorate.node.context import NodeContext
-from quorate.node.keys.certificate_renewal import clock_problem
+from quorate.node.keys.certificate_renewal import check_certificate_not_before
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.background import BackgroundTasks
-from quorate.node.service.forced_elsewhere import replaced_node_problems
-from quorate.node.service.link_wait import LinkWait, lost_addresses, working_addresses
+from quorate.node.service.forced_elsewhere import split_brain_problems
+from quorate.node.service.link_wait import LinkWaiter, addresses_with_carrier, lost_addresses
 from quorate.runtime.clock import boot_time_s
 
 
-class NodeProblems(LocalValue):
+class LocalProblemCollector(LocalValue):
     """Collects the errors and warnings that this node detects locally and may be unable to write to etcd."""
 
     context: NodeContext
     background: BackgroundTasks
     listeners: ApiListeners
-    links: LinkWait
+    links: LinkWaiter
     light: LightWitnessTask
     quorum: QuorumResourceTask
 
@@ -44,24 +44,26 @@ class NodeProblems(LocalValue):
         silence, reported = self._store_unreachable(), self.context.view.store_member_status(self.context.node)
         found = (
             background.certificate.problem,
-            self._clock() if silence is not None else None,
+            self._clock_problem() if silence is not None else None,
             silence,
-            self._quorum_storage() if silence is not None else None,
+            self._quorum_storage_problem() if silence is not None else None,
             None if reported and reported.lost_changes else background.store_snapshot.rollback_problem,
             background.store_snapshot.problem,
             waits,
             self.light.problem(),
             self.quorum.witness.problem,
-            self._older_disk(),
+            self._blocked_member_problem(),
             background.member_health.problem(),
-            self._taken_port(),
+            self._port_conflict_problem(),
             self._older_release(),
             self.listeners.console_problem(),
             self._failed_tasks(),
-            password_problem(self.context.settings, self.context.file_paths.settings, self.context.identity.name),
+            check_proxy_password_exposure(
+                self.context.settings, self.context.file_paths.settings, self.context.identity.name
+            ),
         )
         return (
-            *replaced_node_problems(self.context),
+            *split_brain_problems(self.context),
             *background.compaction.problems,
             *background.servers.problems(),
             *background.peer_reachability.problems(),
@@ -71,15 +73,15 @@ class NodeProblems(LocalValue):
     def _store_unreachable(self) -> Problem | None:
         context, report = self.context, self.context.report
         lease_over = report is not None and report.lease_until <= boot_time_s()
-        nodes, own, age = context.nodes(), context.own_spec(), self.background.member_age
-        lost = lost_addresses(own.addresses, context.non_heartbeat_networks(), working_addresses())
+        nodes, own, age = context.nodes(), context.local_spec(), self.background.member_age
+        lost = lost_addresses(own.addresses, context.non_heartbeat_networks(), addresses_with_carrier())
         runs = "etcd" in context.processes
         voters = frozenset(spec.node for spec in nodes if spec.votes)
         voters |= {QUORUM_RESOURCE_VOTER_ID} if context.quorum_spec.votes else set()
         remedy = store_outage_remedy(report, nodes, own, voters, missing_addresses=lost, member_is_running=runs)
         forcing = plan_force_quorum(
             own.node,
-            age.own_log,
+            age.local_log,
             context.heard(),
             nodes=[spec.node for spec in nodes],
             voters=voters,
@@ -95,36 +97,38 @@ class NodeProblems(LocalValue):
             context.cache_age_s(), lease_over=lease_over, has_responded=has_responded, remedy=remedy
         )
 
-    def _clock(self) -> Problem | None:
+    def _clock_problem(self) -> Problem | None:
         context = self.context
-        return clock_problem(context.file_paths.pki / "node.pem", context.own_spec().name, dt.datetime.now(dt.UTC))
+        return check_certificate_not_before(
+            context.file_paths.pki / "node.pem", context.local_spec().name, dt.datetime.now(dt.UTC)
+        )
 
-    def _quorum_storage(self) -> Problem | None:
+    def _quorum_storage_problem(self) -> Problem | None:
         status = self.quorum.storage_status
         if not status.code:
             return None
         return error("quorum_storage_blocks", where="quorum", why=status.problem, steps=status.remedy)
 
-    def _older_disk(self) -> Problem | None:
+    def _blocked_member_problem(self) -> Problem | None:
         context = self.context
         what, known = self.background.member_age.problem(), context.view.store_member_status(context.node)
         if not what or (known is not None and known.fails):
             return None  # the store already reports this problem to every node
-        return stale_member_data_error(context.own_spec().name, what)
+        return stale_member_data_error(context.local_spec().name, what)
 
     def _failed_tasks(self) -> Problem | None:
         """Return a problem for failed background tasks that etcd does not show: the reporting task can fail too."""
         failed, known = self.context.supervisor.failures(), self.context.view.store_member_status(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
             return None
-        return failed_tasks_warning(self.context.own_spec().name, failed)
+        return failed_tasks_warning(self.context.local_spec().name, failed)
 
     def _older_release(self) -> Problem | None:
         """Return a problem if this node runs a release that is too old for the cluster.
 
         Such a node does not request admission, so the other nodes do not know its release.
         """
-        view, name = self.context.view, self.context.own_spec().name
+        view, name = self.context.view, self.context.local_spec().name
         if functional_level(view) <= LOCAL_SOFTWARE_INFO.release:
             return None
         why, steps = (
@@ -133,8 +137,8 @@ class NodeProblems(LocalValue):
         )
         return error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps)
 
-    def _taken_port(self) -> Problem | None:
-        ports, own = self.background.ports, self.context.own_spec()
+    def _port_conflict_problem(self) -> Problem | None:
+        ports, own = self.background.ports, self.context.local_spec()
         known = self.context.view.store_member_status(own.node)
         if not ports.port or (known is not None and known.fails):
             return None  # the store already reports this problem to every node

@@ -21,22 +21,22 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.disk_claims import claim_disks
-from quorate.node.tasks.group_keys import ATTRIBUTES_PATH, KEYS_PATH, GroupKeys
+from quorate.node.tasks.group_keys import KEYS_URL_PATH, NODE_ATTRIBUTES_URL_PREFIX, GroupKeyValueHandler
 from quorate.ports.store import StoreError, StoreUnavailable
 from quorate.runtime.threads import Pool, in_thread, use_pool
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, error_response
 
-STATUS_PATH: Final = "/v1/pacemaker-status"
+PACEMAKER_STATUS_PATH: Final = "/v1/pacemaker-status"
 LOCKS_PATH: Final = "/v1/locks"
-TIMEOUT_S: Final = 8.0
+REQUEST_TIMEOUT_S: Final = 8.0
 """The timeout of a request. The resource host waits a little longer."""
-RETRY_S: Final = 0.2
-MAX_THREADS: Final = 8
+RETRY_INTERVAL_S: Final = 0.2
+MAX_REQUEST_THREADS: Final = 8
 """The maximum number of threads for the requests of all programs."""
 
 
-class ProgramRequests:
+class ProgramRequestHandler:
     """Serves the requests for locks, keys and status from the programs of this node's resources.
 
     `locks_known` returns True if every resource host has reported its locks.
@@ -49,8 +49,8 @@ class ProgramRequests:
         self._types = types
         self._locks = locks
         self._locks_known = locks_known
-        self._keys = GroupKeys(context)
-        self._threads = Pool(MAX_THREADS)
+        self._keys = GroupKeyValueHandler(context)
+        self._threads = Pool(MAX_REQUEST_THREADS)
 
     async def handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         """Handle a request from a resource's program. Return the response, or None to make the sender retry."""
@@ -80,17 +80,17 @@ class ProgramRequests:
             return None
         if message.request.path.startswith(LOCKS_PATH):
             return self._handle_lock(host, message) if self._locks_known() else None
-        async with asyncio.timeout(TIMEOUT_S):
-            if message.request.path == STATUS_PATH:
+        async with asyncio.timeout(REQUEST_TIMEOUT_S):
+            if message.request.path == PACEMAKER_STATUS_PATH:
                 from quorate.node.service.pacemaker_status import pacemaker_status  # few nodes have OCF agents
 
                 view = self._context.view
                 group = view.resources[message.resource_id].record.group
                 # Reading an OCF agent's type for the first time can be slow.
-                primaries = await in_thread(self._primaries, tuple(view.resources_of[group].values()))
+                primaries = await in_thread(self._promotable_resources, tuple(view.resources_of[group].values()))
                 return ProgramAnswer(body=pacemaker_status(view, group, primaries))
             handler = self._keys.handle
-            if message.request.path.startswith(ATTRIBUTES_PATH):
+            if message.request.path.startswith(NODE_ATTRIBUTES_URL_PREFIX):
                 handler = functools.partial(self._keys.handle_attribute, is_standby=stands_by)
             while True:
                 try:
@@ -99,9 +99,9 @@ class ProgramRequests:
                         return await claim_disks(self._context, message.resource_id, disks)
                     return await handler(message.resource_id, message.request, message.request_id)
                 except StoreUnavailable:
-                    await asyncio.sleep(RETRY_S)
+                    await asyncio.sleep(RETRY_INTERVAL_S)
 
-    def _primaries(self, specs: Iterable[ResourceSpec]) -> frozenset[str]:
+    def _promotable_resources(self, specs: Iterable[ResourceSpec]) -> frozenset[str]:
         found = set[str]()
         for spec in specs:
             manifest = self._types.find(spec.type) if spec.type.startswith("ocf:") else None
@@ -131,8 +131,8 @@ class ProgramRequests:
 def _is_open_to_standbys(message: RequestToCluster) -> bool:
     """Return True if a standby may send this request: it only reads, or changes its own node's attributes."""
     path = message.request.path
-    return path.startswith((STATUS_PATH, ATTRIBUTES_PATH)) or (
-        message.request.method == "GET" and path.startswith(KEYS_PATH)
+    return path.startswith((PACEMAKER_STATUS_PATH, NODE_ATTRIBUTES_URL_PREFIX)) or (
+        message.request.method == "GET" and path.startswith(KEYS_URL_PATH)
     )
 
 

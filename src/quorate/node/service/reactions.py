@@ -13,13 +13,13 @@ from quorate.node.config.identity import SavedCluster
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.heartbeat_intervals import HeartbeatIntervals
+from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.service.heartbeat_intervals import HeartbeatIntervalUpdater
 from quorate.node.service.hosts import HostConnections
-from quorate.node.service.own_eviction import OwnEviction
+from quorate.node.service.own_eviction import SelfEvictionHandler
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.run_loop import RunLoop
-from quorate.node.service.shutdown import Shutdown
+from quorate.node.service.shutdown import GracefulShutdown
 from quorate.runtime.clock import boot_time_s
 
 _ABOUT_NODES: Final = (
@@ -33,17 +33,17 @@ _ABOUT_NODES: Final = (
 """The keys of records that can affect the addresses, timings or endpoints of nodes."""
 
 
-class Reactions(LocalValue):
+class StoreChangeHandler(LocalValue):
     """Updates the daemon's components after each change in the cluster database."""
 
     context: NodeContext
     run_loop: RunLoop
-    decisions: DaemonDecisions
+    decisions: DaemonStateMachine
     member: LocalMember
     hosts: HostConnections
-    shutdown: Shutdown
-    own_eviction: OwnEviction
-    intervals: HeartbeatIntervals
+    shutdown: GracefulShutdown
+    own_eviction: SelfEvictionHandler
+    intervals: HeartbeatIntervalUpdater
     peers: PeerEndpoints
 
     def on_change(self, batch: WatchBatch | None) -> None:
@@ -63,7 +63,7 @@ class Reactions(LocalValue):
         if self.decisions.being_stopped and not self.shutdown.in_progress:
             self.run_loop.spawn(self.shutdown.run())  # a previous daemon of this incarnation began the stop
         self.own_eviction.check()
-        if not self.own_eviction.unlisted:
+        if not self.own_eviction.is_removed:
             if batch is None or any(change.key.startswith(keys.SPEC_RESOURCE) for change in batch.changes):
                 self.hosts.stop_unused_hosts()
             if batch is None or any(_affects_nodes(change.key) for change in batch.changes):

@@ -21,7 +21,7 @@ from quorate.runtime.disk_work import DiskExecutor
 from quorate.runtime.threads import is_in_event_loop
 
 UNIT_DIRECTORIES: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))
-AGENT_DIRECTORY: Final = Path("/usr/lib/ocf/resource.d")
+OCF_AGENT_DIRECTORY: Final = Path("/usr/lib/ocf/resource.d")
 
 
 class InstalledTypes:
@@ -109,7 +109,7 @@ class InstalledTypes:
         units = {
             unit.stem for directory in UNIT_DIRECTORIES for unit in directory.glob("*.service") if unit.stem[-1] != "@"
         }
-        files = (file for file in AGENT_DIRECTORY.glob("*/*") if file.is_file() and not file.name.startswith("."))
+        files = (file for file in OCF_AGENT_DIRECTORY.glob("*/*") if file.is_file() and not file.name.startswith("."))
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)
         names = (*BUILT_IN, *custom_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
         return tuple(name for name in names if text.casefold() in name.casefold())

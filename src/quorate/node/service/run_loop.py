@@ -16,14 +16,14 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.decisions.loop import IDLE_STEP_S, DaemonDecisions
+from quorate.node.service.decisions.loop import MAX_STEP_INTERVAL_S, DaemonStateMachine
 from quorate.node.service.decisions.outputs import (
     AssignmentDecided,
-    GroupSettled,
+    ConnectToHost,
+    GroupStateChanged,
     HostCommand,
-    NeedHost,
-    Prepare,
-    ReplicaOrder,
+    PrepareGroup,
+    ReplicaCommand,
     StoreRequest,
 )
 from quorate.node.service.forced_elsewhere import abandon_replaced_store
@@ -38,7 +38,7 @@ from quorate.wire import sentinel_channel as channel
 class RunLoop:
     """Drives the daemon's state machine, and executes its outputs. Only `exit` may be called before `start`."""
 
-    def __init__(self, context: NodeContext, decisions: DaemonDecisions, decision_log: DecisionLog) -> None:
+    def __init__(self, context: NodeContext, decisions: DaemonStateMachine, decision_log: DecisionLog) -> None:
         self._context = context
         self._decisions = decisions
         self._log = decision_log
@@ -106,7 +106,7 @@ class RunLoop:
             if self._context.cache_updated_at:
                 self._decisions.clear_stopping()  # the write may have failed, and nothing else would repeat it
             now = boot_time_s()
-            if self._decisions.needs_step(now) or now - self._stepped_at >= IDLE_STEP_S:
+            if self._decisions.needs_step(now) or now - self._stepped_at >= MAX_STEP_INTERVAL_S:
                 if now - self._stepped_at >= self._context.timings.heartbeat_s:
                     self.step()
                 await asyncio.sleep(self._context.timings.heartbeat_s)
@@ -165,13 +165,13 @@ class RunLoop:
                         self.spawn(self._checkpoints.bring_online(command))
                     case HostCommand(command=command):
                         self._hosts.send_command(command)
-                    case ReplicaOrder() as order:
+                    case ReplicaCommand() as order:
                         self._hosts.send_replica_order(order)
-                    case Prepare(group=group):
+                    case PrepareGroup(group=group):
                         self._hosts.prepare(tuple(self._context.view.resources_of.get(group, {}).values()))
-                    case NeedHost(host=host):
+                    case ConnectToHost(host=host):
                         self._hosts.connection(host)
-                    case GroupSettled(group=group, online=online):
+                    case GroupStateChanged(group=group, online=online):
                         with self._context.supervisor.catch_errors("decision log"):
                             self._log.log_group_state(group, online=online)
                     case RuleLogEntry(rule=rule, branch=branch, node=node, detail=detail):

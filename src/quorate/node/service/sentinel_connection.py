@@ -16,11 +16,11 @@ from quorate.model.base import LocalValue, replace
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.run_loop import RunLoop
-from quorate.node.service.shutdown import Shutdown
+from quorate.node.service.shutdown import GracefulShutdown
 from quorate.node.service.upgrade import UpgradeTask
 from quorate.wire import sentinel_channel as channel
 
@@ -67,10 +67,10 @@ class SentinelDispatcher(LocalValue):
 
     context: NodeContext
     run_loop: RunLoop
-    decisions: DaemonDecisions
+    decisions: DaemonStateMachine
     peers: PeerEndpoints
     hosts: HostConnections
-    shutdown: Shutdown
+    shutdown: GracefulShutdown
     member_health: MemberHealthTask
     upgrade: UpgradeTask
     states_changed: Callable[[], None]

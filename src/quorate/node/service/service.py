@@ -20,7 +20,7 @@ from quorate.adapters.process.proc import received_packet_count
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_rebuild import MemberRebuild
+from quorate.node.etcd.member_rebuild import MemberRebuildTask
 from quorate.node.etcd.member_timings import MemberTimingsTask
 from quorate.node.etcd.member_version import MemberVersionTask
 from quorate.node.etcd.voters import VoterTask
@@ -31,19 +31,19 @@ from quorate.node.service.api_context import ApiContext
 from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.background import BackgroundTasks
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.heartbeat_intervals import HeartbeatIntervals
+from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.service.heartbeat_intervals import HeartbeatIntervalUpdater
 from quorate.node.service.hosts import HostConnections
-from quorate.node.service.link_wait import LinkWait
+from quorate.node.service.link_wait import LinkWaiter
 from quorate.node.service.load_context import load_context
-from quorate.node.service.own_eviction import OwnEviction
+from quorate.node.service.own_eviction import SelfEvictionHandler
 from quorate.node.service.peers import PeerEndpoints
-from quorate.node.service.problems import NodeProblems
-from quorate.node.service.program_requests import ProgramRequests
-from quorate.node.service.reactions import Reactions
+from quorate.node.service.problems import LocalProblemCollector
+from quorate.node.service.program_requests import ProgramRequestHandler
+from quorate.node.service.reactions import StoreChangeHandler
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.sentinel_connection import SentinelConnection, SentinelDispatcher
-from quorate.node.service.shutdown import Shutdown
+from quorate.node.service.shutdown import GracefulShutdown
 from quorate.node.service.watcher import Watcher
 from quorate.runtime.clock import boot_time_s
 
@@ -54,7 +54,7 @@ class Daemon:
     def __init__(self, file_paths: FilePaths) -> None:
         """Create all components. Raises Refused if the node's settings or files are invalid."""
         self.context = context = load_context(file_paths)
-        self.decisions = decisions = DaemonDecisions(
+        self.decisions = decisions = DaemonStateMachine(
             context.membership,
             view=context.view,
             wall_s=context.wall_time_s,
@@ -63,10 +63,10 @@ class Daemon:
         )
         decision_log = DecisionLog(context.view)
         self._run_loop = run_loop = RunLoop(context, decisions, decision_log)
-        self._links = LinkWait(context, self._on_links_up)
+        self._links = LinkWaiter(context, self._on_links_up)
         context.membership.links_up = self._links.check()
         self._peers = PeerEndpoints(context, lambda: self._background.member_health.trusted)
-        intervals = HeartbeatIntervals(context)
+        intervals = HeartbeatIntervalUpdater(context)
         self._light = LightWitnessTask(context)
         self._quorum = QuorumResourceTask(context, self._peers.update_endpoints)
         self._votes = VoterTask(context, record_open=self._light.why_record_open)
@@ -78,13 +78,13 @@ class Daemon:
             on_log=decision_log.resource,
             restarts=context.measurements.restarts,
         )
-        shutdown = Shutdown(
+        shutdown = GracefulShutdown(
             context,
             run_loop=run_loop,
             decisions=decisions,
             hand_overs=(self._quorum.hand_over, self._light.wait_until_vote_removed),
         )
-        own_eviction = OwnEviction(context, run_loop=run_loop, shutdown=shutdown)
+        own_eviction = SelfEvictionHandler(context, run_loop=run_loop, shutdown=shutdown)
         api = ApiContext(
             context,
             agents=FenceAgentRunner(context.settings.fence_agents),
@@ -109,7 +109,7 @@ class Daemon:
             quorum=self._quorum,
             is_stopping=lambda: shutdown.in_progress,
         )
-        self._problems = NodeProblems(
+        self._problems = LocalProblemCollector(
             context,
             background=self._background,
             listeners=self._api,
@@ -118,15 +118,15 @@ class Daemon:
             quorum=self._quorum,
         )
         self._hosts.save_last_changes = self._background.checkpoints.save_last_changes
-        self._hosts.handle_program_request = ProgramRequests(
+        self._hosts.handle_program_request = ProgramRequestHandler(
             context, api.types, self._hosts.locks, self._hosts.all_reported
         ).handle
         age = self._background.member_age
         self._member = LocalMember(
             context, may_vote=self._votes.may_vote, may_start=age.may_start, on_archived=age.on_member_removed
         )
-        self._rebuild = MemberRebuild(context, age, api, self._member)
-        reactions = Reactions(
+        self._rebuild = MemberRebuildTask(context, age, api, self._member)
+        reactions = StoreChangeHandler(
             context,
             run_loop=run_loop,
             decisions=decisions,

@@ -17,12 +17,12 @@ from quorate.model.base import encode, replace
 from quorate.model.records import Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.node.service.run_loop import RunLoop
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S = 0.02
-STORE_TIMEOUT_S = 5.0
+STORE_WRITE_TIMEOUT_S = 5.0
 """How long a stopping node waits for a store that accepts no writes.
 
 Without the store no group can move, and only the sentinel can report that this node has left. When a whole cluster
@@ -34,14 +34,14 @@ VOTE_REMOVAL_TIMEOUT_S = 10.0
 The vote is removed only if the other nodes could not continue otherwise."""
 
 
-class Shutdown:
+class GracefulShutdown:
     """Stops this node cleanly."""
 
     def __init__(
         self,
         context: NodeContext,
         run_loop: RunLoop,
-        decisions: DaemonDecisions,
+        decisions: DaemonStateMachine,
         hand_overs: tuple[Callable[[], Awaitable[None]], ...] = (),
     ) -> None:
         """`hand_overs` are awaited in order, after all groups have stopped here and before the node leaves."""
@@ -61,9 +61,9 @@ class Shutdown:
         log.info("shutdown", detail="the node is stopping")
         try:
             async with asyncio.timeout(timeout_s):
-                async with asyncio.timeout(STORE_TIMEOUT_S):
+                async with asyncio.timeout(STORE_WRITE_TIMEOUT_S):
                     await self._record_stopping()
-                while self._can_still_move():
+                while self._has_movable_groups():
                     await context.stepped()
         except TimeoutError:
             log.warning("shutdown", detail="groups did not leave in time; they are taken offline here")
@@ -76,7 +76,7 @@ class Shutdown:
             for hand_over in self._hand_overs:
                 await hand_over()
             await self._wait_until_vote_removed()
-            async with asyncio.timeout(min(timeout_s, STORE_TIMEOUT_S)):
+            async with asyncio.timeout(min(timeout_s, STORE_WRITE_TIMEOUT_S)):
                 self._decisions.leave()
                 self._run_loop.step()
                 while not self._decisions.has_left:
@@ -88,10 +88,10 @@ class Shutdown:
         else:
             await self._wait_for_others(timeout_s)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(STORE_TIMEOUT_S):
+            async with asyncio.timeout(STORE_WRITE_TIMEOUT_S):
                 await context.saved_cluster_file.flush()
         restart = context.view.node_intent(context.node).restarting
-        self._run_loop.exit(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
+        self._run_loop.exit(stop_node=True, archive_state=archive_suffix_if_destroyed(context), restart=restart)
 
     async def _wait_until_vote_removed(self) -> None:
         context, view = self._context, self._context.view
@@ -112,16 +112,16 @@ class Shutdown:
 
         Otherwise the last nodes would have no majority, and could record neither that their groups have stopped nor
         that they have left. A node whose heartbeats arrive gets as much time to stop its groups as this one. If all
-        other nodes are unreachable, wait only `STORE_TIMEOUT_S`, because they may have failed.
+        other nodes are unreachable, wait only `STORE_WRITE_TIMEOUT_S`, because they may have failed.
         """
         view, now_s = self._context.view, asyncio.get_running_loop().time
         heard_at_s = now_s()
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(timeout_s + STORE_TIMEOUT_S):
+            async with asyncio.timeout(timeout_s + STORE_WRITE_TIMEOUT_S):
                 while view.authority.up() and all(view.node_intent(node).stopping for node in view.authority.up()):
-                    if any(map(self._context.hears, view.authority.up())):
+                    if any(map(self._context.receives_heartbeats_from, view.authority.up())):
                         heard_at_s = now_s()
-                    elif now_s() - heard_at_s >= STORE_TIMEOUT_S:
+                    elif now_s() - heard_at_s >= STORE_WRITE_TIMEOUT_S:
                         break
                     await self._context.stepped()
                 else:
@@ -144,7 +144,7 @@ class Shutdown:
                 await asyncio.sleep(10 * CHECK_INTERVAL_S)
             await asyncio.sleep(CHECK_INTERVAL_S)
 
-    def _can_still_move(self) -> bool:
+    def _has_movable_groups(self) -> bool:
         view, node = self._context.view, self._context.node
         for group, known in view.assignments.items():
             spec = view.groups.get(group)
@@ -156,7 +156,7 @@ class Shutdown:
         return False
 
 
-def destroyed_suffix(context: NodeContext) -> str:
+def archive_suffix_if_destroyed(context: NodeContext) -> str:
     """Return the suffix for the archived state directory if the cluster is being destroyed, else ""."""
     cluster = context.view.cluster
     return f"node-{context.node}" if cluster is not None and cluster.record.destroyed is not None else ""

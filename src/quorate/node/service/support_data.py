@@ -42,11 +42,11 @@ from quorate.schema.support import (
     ResourceLogRequest,
 )
 
-PART_BYTES: Final = 1 << 21
+LOG_CHUNK_BYTES: Final = 1 << 21
 """The uncompressed size of a log chunk. A node's response is limited to 1 MiB, and logs compress tenfold."""
-PROGRAM_TIMEOUT_S: Final = 5.0
+COMMAND_TIMEOUT_S: Final = 5.0
 MAX_OUTPUT_BYTES: Final = 32 << 20
-PROGRAMS: Final = {
+DIAGNOSTIC_COMMANDS: Final = {
     "addresses.txt": ("ip", "address"),
     "routes.txt": ("ip", "route"),
     "disks.txt": ("df", "-h"),
@@ -55,17 +55,17 @@ PROGRAMS: Final = {
     "time.txt": ("timedatectl",),
 }
 """The diagnostic commands, by output file name. Process arguments are omitted: they could contain passwords."""
-FILES: Final = {
+DIAGNOSTIC_FILES: Final = {
     "system.txt": "/etc/os-release",
     "load.txt": "/proc/loadavg",
     "memory.txt": "/proc/meminfo",
     "pressure.txt": "/proc/pressure/io",
 }
-JOURNAL: Final = "journal.log"
+JOURNAL_LOG_NAME: Final = "journal.log"
 """The sentinel's log in the systemd journal. Machines without systemd do not have it."""
-JOURNAL_ENTRIES: Final = 5000
+MAX_JOURNAL_ENTRIES: Final = 5000
 """The maximum number of journal entries in a log chunk."""
-MAX_LINES: Final = 1000
+MAX_RESOURCE_LOG_LINES: Final = 1000
 MAX_LINE_LENGTH: Final = 500
 """The limits of a resource's log, so that a node's response fits into 1 MiB."""
 _OWN_TIME: Final = re.compile(r"^\d{4}-\d\d-\d\dT[\d:.]+Z ")
@@ -74,7 +74,7 @@ _PRIVATE_KEY: Final = re.compile(
 )
 
 
-class SupportData:
+class SupportDataCollector:
     """Reads one node's diagnostics and logs."""
 
     def __init__(self, file_paths: FilePaths, view: ClusterView, secret_keys: SecretKeys, worker: Worker) -> None:
@@ -113,7 +113,7 @@ class _Reader(LocalValue):
     _secret_keys: SecretKeys
 
     def resource_log(self, request: ResourceLogRequest, resource: ResourceSpec) -> ResourceLog:
-        maximum = min(max(request.limit, 1), MAX_LINES)
+        maximum = min(max(request.limit, 1), MAX_RESOURCE_LOG_LINES)
         found = list(itertools.islice(_logged_lines(self._paths.log, request), maximum))
         if unit := unit_name_of_type(resource.type):
             entries = _journal(unit, maximum, f"--since=@{(max(request.after_us, 0) + 1) / 1_000_000:.6f}")
@@ -124,8 +124,8 @@ class _Reader(LocalValue):
         return ResourceLog(lines=tuple(shown))
 
     def diagnostics(self) -> dict[str, str]:
-        found = {name: _output(argv) for name, argv in PROGRAMS.items()}
-        found |= {name: _content(Path(path)) for name, path in FILES.items()}
+        found = {name: _output(argv) for name, argv in DIAGNOSTIC_COMMANDS.items()}
+        found |= {name: _content(Path(path)) for name, path in DIAGNOSTIC_FILES.items()}
         found["node.toml"] = re.sub(r"://.*@", "://***@", _content(self._paths.settings))  # the password of a proxy
         mask = self._secrets()
         return {name: mask_secrets(text, mask) for name, text in found.items() if text}
@@ -136,20 +136,20 @@ class _Reader(LocalValue):
                 yield LogFile(name=path.name, size_bytes=path.stat().st_size)
         now_us = time.time_ns() // 1000
         if _own_journal(now_us, 1):
-            yield LogFile(name=JOURNAL, size_bytes=now_us)
+            yield LogFile(name=JOURNAL_LOG_NAME, size_bytes=now_us)
 
     def read_log(self, request: LogRequest) -> LogPart:
         if request.name not in {log.name for log in self.logs()}:
             raise Refused([error("log_unknown", where="name", name=quote_name(request.name))])
-        if request.name == JOURNAL:
-            entries = _own_journal(request.end, JOURNAL_ENTRIES)
-            has_all = len(entries) < JOURNAL_ENTRIES
-            while len(entries) > 1 and sum(len(line) for _, line in entries) > PART_BYTES:
+        if request.name == JOURNAL_LOG_NAME:
+            entries = _own_journal(request.end, MAX_JOURNAL_ENTRIES)
+            has_all = len(entries) < MAX_JOURNAL_ENTRIES
+            while len(entries) > 1 and sum(len(line) for _, line in entries) > LOG_CHUNK_BYTES:
                 entries, has_all = entries[len(entries) // 2 :], False
             return self._part(0 if has_all else entries[0][0], "".join(line for _, line in entries))
         with (self._paths.log / request.name).open("rb") as log:
             end = min(request.end, os.fstat(log.fileno()).st_size)
-            start = max(0, end - PART_BYTES)
+            start = max(0, end - LOG_CHUNK_BYTES)
             log.seek(start)
             text = log.read(end - start)
         first = text.find(b"\n") + 1
@@ -193,8 +193,8 @@ def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogL
     for name in ("service.log", "service.log.1"):
         try:
             with (directory / name).open("rb") as log:
-                log.seek(max(0, os.fstat(log.fileno()).st_size - PART_BYTES))
-                lines = [line for line in log.read(PART_BYTES).splitlines() if needle in line]
+                log.seek(max(0, os.fstat(log.fileno()).st_size - LOG_CHUNK_BYTES))
+                lines = [line for line in log.read(LOG_CHUNK_BYTES).splitlines() if needle in line]
         except OSError:
             continue
         for line in reversed(lines):
@@ -237,7 +237,7 @@ def _journal(unit: str, maximum: int, period: str) -> list[tuple[int, str]]:
 
 def _output(argv: tuple[str, ...]) -> str:
     try:
-        result = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=MAX_OUTPUT_BYTES).run_blocking()
+        result = ChildProgram(argv, timeout_s=COMMAND_TIMEOUT_S, max_bytes=MAX_OUTPUT_BYTES).run_blocking()
     except OSError as problem:
         return f"{argv[0]}: {problem}\n"
     if result.status is None:

@@ -17,13 +17,13 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.release_check import check_etcd_of_node
 from quorate.node.service.load_context import load_context
 
-PROGRAMS: Final = ("quorate.node.service.service", "quorate.resource_host.runner", "quorate.web.server")
+ENTRY_POINT_MODULES: Final = ("quorate.node.service.service", "quorate.resource_host.runner", "quorate.web.server")
 """The modules of the programs that the sentinel will start."""
 
 
 def main() -> int:
     """Check before an upgrade that this release can load its code and the node's files. Return 0 if so."""
-    for name in PROGRAMS:
+    for name in ENTRY_POINT_MODULES:
         importlib.import_module(name)
     try:
         context = load_context(FilePaths.from_environment())

@@ -29,11 +29,11 @@ from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied
 if TYPE_CHECKING:
     from quorate.control.execution.context import Context
 
-START_TIMEOUT_S: Final = 60.0
+DRY_RUN_TIMEOUT_S: Final = 60.0
 """The timeout for the new release to import its code and read this node's files."""
-RESPONSE_TIMEOUT_S: Final = 5.0
+SENTINEL_RESPONSE_TIMEOUT_S: Final = 5.0
 """The timeout for the sentinel to save its state."""
-REPLACEMENT_TIMEOUT_S: Final = 60.0
+TAKEOVER_TIMEOUT_S: Final = 60.0
 """The timeout for the new release's sentinel and daemon to take over from this daemon."""
 
 
@@ -107,7 +107,7 @@ class UpgradeTask:
         from quorate.control.execution import executor
         from quorate.control.nodes.upgrade_node import upgrade_node
 
-        name = self._context.own_spec().name
+        name = self._context.local_spec().name
         change_context = executor.new_change_context(self._api, name, f"version {installed} was installed")
         try:
             await executor.execute(self._api, lambda view, at: upgrade_node(view, name, at), change_context)
@@ -121,7 +121,7 @@ class UpgradeTask:
             log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
             await self._try_programs(python)
             await self._try_state(python)
-            why = (await self._call_sentinel(ReplaceProgram(python, request), REPLACEMENT_TIMEOUT_S)).problem
+            why = (await self._call_sentinel(ReplaceProgram(python, request), TAKEOVER_TIMEOUT_S)).problem
         except UpgradeRefused as refusal:
             why = str(refusal)
         log.warning("upgrade", detail=f"this node keeps its release: {why}", operation=request)
@@ -133,7 +133,7 @@ class UpgradeTask:
 
     async def _try_programs(self, python: str) -> None:
         """Dry-run the new release: it must import its code and read this node's files. Raises UpgradeRefused."""
-        output = await _run(python, START_TIMEOUT_S, "quorate.node.service.trial_start")
+        output = await _run(python, DRY_RUN_TIMEOUT_S, "quorate.node.service.trial_start")
         try:
             offered = decode(output.splitlines()[-1], SoftwareInfo, "software")
         except (CorruptData, IndexError) as problem:
@@ -146,10 +146,10 @@ class UpgradeTask:
         response = await self._call_sentinel(CopyState())
         if response.problem:
             raise UpgradeRefused(response.problem)
-        await _run(python, START_TIMEOUT_S, *await in_thread(_trial))
+        await _run(python, DRY_RUN_TIMEOUT_S, *await in_thread(_trial))
 
     async def _call_sentinel(
-        self, message: CopyState | ReplaceProgram, timeout_s: float = RESPONSE_TIMEOUT_S
+        self, message: CopyState | ReplaceProgram, timeout_s: float = SENTINEL_RESPONSE_TIMEOUT_S
     ) -> StateCopied:
         self._response = asyncio.get_running_loop().create_future()
         self._context.send_to_sentinel(message)
@@ -162,9 +162,9 @@ class UpgradeTask:
 
 def _trial() -> tuple[str, str]:
     """Return the module and option that dry-run the sentinel's resume. Slow: it imports the sentinel's code."""
-    from quorate.node.sentinel.next_program import MODULE, TRY_OPTION
+    from quorate.node.sentinel.next_program import DRY_RUN_OPTION, SENTINEL_MODULE
 
-    return MODULE, TRY_OPTION
+    return SENTINEL_MODULE, DRY_RUN_OPTION
 
 
 async def _run(python: str, timeout_s: float, module: str, *arguments: str) -> bytes:

@@ -16,30 +16,32 @@ from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.records import KeyAbsent, Put, StoreSnapshot, WatchBatch, Write
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.ports.store import Compacted, StoreError, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
-READ_RETRY_S: Final = 0.1
+READ_RETRY_INTERVAL_S: Final = 0.1
 READ_TIMEOUT_S: Final = 1.0
 MAX_READ_TIMEOUT_S: Final = 16.0
-FOREIGN_RETRY_S: Final = 5.0
+UNUSABLE_STORE_RETRY_S: Final = 5.0
 """Seconds between attempts to read a store that this node cannot use. Only an administrator can fix that."""
-SCHEMA: Final = b'{"version":2}'
+SCHEMA_VERSION_RECORD: Final = b'{"version":2}'
 """The schema version of the records. It rises only if this software cannot read existing stores."""
 
-Listener = Callable[[WatchBatch | None], None]
+CacheListener = Callable[[WatchBatch | None], None]
 """A callback that runs after the cache has changed. Its argument is None after a full reload."""
 
 
 class Watcher:
     """Keeps this node's cache up to date, and calls the `listeners` in order after each change."""
 
-    def __init__(self, context: NodeContext, decisions: DaemonDecisions, listeners: tuple[Listener, ...]) -> None:
+    def __init__(
+        self, context: NodeContext, decisions: DaemonStateMachine, listeners: tuple[CacheListener, ...]
+    ) -> None:
         self._context = context
         self._decisions = decisions
         self._listeners = listeners
@@ -55,7 +57,7 @@ class Watcher:
             except StoreError as problem:
                 log.retry("replication", detail=f"the cluster database cannot be read: {problem}")
                 self._timeout_s = min(2 * self._timeout_s, MAX_READ_TIMEOUT_S)  # a large store may need more time
-                await asyncio.sleep(READ_RETRY_S)
+                await asyncio.sleep(READ_RETRY_INTERVAL_S)
 
     async def _read_and_watch(self) -> None:
         store, sent_at = self._context.store, boot_time_s()
@@ -64,7 +66,7 @@ class Watcher:
         if (schema := snapshot.get(keys.SCHEMA)) is None:
             await self.initialize_store()
             return
-        if schema.value != SCHEMA:
+        if schema.value != SCHEMA_VERSION_RECORD:
             log.error(
                 "replication",
                 detail="the cluster database contains records of another release of Quorate; this node does not read "
@@ -72,13 +74,13 @@ class Watcher:
                 code="schema_differs",
                 remedy="install the release that the other nodes have",
             )
-            await asyncio.sleep(FOREIGN_RETRY_S)
+            await asyncio.sleep(UNUSABLE_STORE_RETRY_S)
             return
         if self._is_replaced(snapshot):
             raise StoreUnavailable("the member that responded has the data from before a forced quorum")
         formed = self._context.file_paths.cluster_formed
         if not formed.exists():  # from now on, a missing data directory means data loss
-            await in_thread(write_file, formed, self._context.identity.cluster_id.encode())
+            await in_thread(write_file_atomically, formed, self._context.identity.cluster_id.encode())
         self._decisions.on_full_read(snapshot.position, snapshot.items, sent_at)
         self._notify(None)
         async for batch in store.watch("", after_revision=snapshot.position.revision):
@@ -112,9 +114,9 @@ class Watcher:
                 where=str(file_paths.store),
                 remedy="restore the etcd data directory of this node",
             )
-            await asyncio.sleep(FOREIGN_RETRY_S)
+            await asyncio.sleep(UNUSABLE_STORE_RETRY_S)
             return
-        writes: list[Write] = [Put(keys.SCHEMA, SCHEMA), Put(keys.SPEC_CLUSTER, encode(saved.cluster))]
+        writes: list[Write] = [Put(keys.SCHEMA, SCHEMA_VERSION_RECORD), Put(keys.SPEC_CLUSTER, encode(saved.cluster))]
         for spec in saved.nodes:
             writes.append(Put(f"{keys.SPEC_NODE}{spec.node}", encode(spec)))
             writes.append(Put(keys.name_index_key("node", spec.name), str(spec.node).encode()))

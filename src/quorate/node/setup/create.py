@@ -35,20 +35,20 @@ from quorate.model.resources.properties import check_property_value
 from quorate.model.security.users import MAX_VALIDITY_DAYS, UserCertificate
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_signer import issue_credentials, node_files
+from quorate.node.keys.certificate_signer import build_pki_files, issue_credentials
 from quorate.node.keys.key_files import generate_keys, initial_keys
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.setup.install import NodeInstallation, address_problems, install_node, machine_problems, resolve_ports
 from quorate.node.setup.progress import ProgressCallback, ProgressReporter
 
-ADMINISTRATOR: Final = "administrator"
+FIRST_USER_NAME: Final = "administrator"
 """The user name of the administrator who creates the cluster."""
 
-FABRIC_SPACE: Final = ipaddress.IPv4Network("100.64.0.0/10")
+DEFAULT_FABRIC_IP_RANGE: Final = ipaddress.IPv4Network("100.64.0.0/10")
 """The default range for the IP addresses of the nodes' etcd members: RFC 6598 space, which LANs do not use."""
-AUTHOR: Final = "cluster create"
+SETUP_CHANGE_AUTHOR: Final = "cluster create"
 
-VIRTUAL_LEASE_S: Final = 5
+RECOMMENDED_VM_LEASE_S: Final = 5
 """The lease duration recommended on virtual machines. It outlasts most VM snapshots and live migrations."""
 
 
@@ -100,16 +100,16 @@ def create_cluster(
     node = replace(node, public_key=pki.csr_key_hash(request))
     credentials = issue_credentials(held, request.decode(), node)
     identity = Identity(cluster_id=cluster_id, cluster_name=options.name, node=node.node, name=node.name)
-    own_key = pki.generate_key()
-    own_request = pki.create_csr(own_key, ADMINISTRATOR)
+    admin_key = pki.generate_key()
+    admin_request = pki.create_csr(admin_key, FIRST_USER_NAME)
     record = _first_user()
-    saved = replace(saved, nodes=(node,), users={pki.csr_key_hash(own_request): record})
+    saved = replace(saved, nodes=(node,), users={pki.csr_key_hash(admin_request): record})
     progress.end(80)
     progress.start("write the files", options.node_name)
-    install_node(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
+    install_node(file_paths, NodeInstallation(identity, saved, build_pki_files(credentials, key), ports))
     users = pki.select_signing_ca(held.user_cas, held.user_ca_key.encode())
     administrator = pki.CertificateAndKey(
-        pki.issue_user_certificate(users, own_request, record.name, record.expires_s), own_key
+        pki.issue_user_certificate(users, admin_request, record.name, record.expires_s), admin_key
     )
     warnings = _save_administrator(held.node_cas, administrator, options.name, node)
     progress.end(100)
@@ -119,7 +119,7 @@ def create_cluster(
 def _first_user() -> UserCertificate:
     now = dt.datetime.now(dt.UTC)
     return UserCertificate(
-        name=ADMINISTRATOR,
+        name=FIRST_USER_NAME,
         role="administrator",
         issued_at=format_rfc3339(now.timestamp()),
         expires_s=int((now + dt.timedelta(days=MAX_VALIDITY_DAYS)).timestamp()),
@@ -164,7 +164,7 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
     problems = name_problems(options.name, "name") + name_problems(options.node_name, "node_name", host=True)
     if options.profile not in PROFILES:
         problems.append(unknown_name_error("profile", options.profile, PROFILES, "profile"))
-    everything, network_problems = _interfaces(options.networks, options.client_networks)
+    everything, network_problems = _parse_interfaces(options.networks, options.client_networks)
     problems += network_problems
     interfaces = {name: interface for name, interface in everything.items() if name in options.networks}
     prefix = ""
@@ -196,19 +196,19 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
     return SavedCluster(cluster_id=cluster_id, cluster=cluster, nodes=(node,), core_group=core_group)
 
 
-Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
+IpInterface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
 
-def _interfaces(
+def _parse_interfaces(
     networks: Mapping[str, str], client_networks: Mapping[str, str]
-) -> tuple[dict[str, Interface], list[Problem]]:
+) -> tuple[dict[str, IpInterface], list[Problem]]:
     names = [*networks, *client_networks]
     problems = [
         name_in_use_error("network", name, f"network.{name}" if number < len(networks) else f"client_network.{name}")
         for number, name in enumerate(names)
         if name.casefold() in map(str.casefold, names[:number])
     ]
-    interfaces: dict[str, Interface] = {}
+    interfaces: dict[str, IpInterface] = {}
     if not networks:
         problems.append(error("no_network_given", where="network"))
     for network, given in {**client_networks, **networks}.items():
@@ -241,7 +241,7 @@ def _interfaces(
 
 
 def _fabric_prefix(
-    options: SetupOptions, cluster_id: str, interfaces: Mapping[str, Interface]
+    options: SetupOptions, cluster_id: str, interfaces: Mapping[str, IpInterface]
 ) -> tuple[str, list[Problem]]:
     if options.fabric_prefix:
         try:
@@ -251,7 +251,7 @@ def _fabric_prefix(
             return "", [error("fabric_prefix_form", where="fabric_prefix", given=given, problem=problem)]
     else:
         digest = hashlib.sha256(cluster_id.encode()).digest()
-        base = int(FABRIC_SPACE.network_address) + (int.from_bytes(digest[:2], "big") % 2**14 << 8)
+        base = int(DEFAULT_FABRIC_IP_RANGE.network_address) + (int.from_bytes(digest[:2], "big") % 2**14 << 8)
         chosen = ipaddress.ip_network((base, 24))
     problems = [
         error(
@@ -281,7 +281,7 @@ def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> di
     )
     now_s = dt.datetime.now(dt.UTC).timestamp()
     change_context = ChangeContext(
-        author=AUTHOR,
+        author=SETUP_CHANGE_AUTHOR,
         reason="",
         at=format_rfc3339(now_s),
         at_s=now_s,

@@ -48,12 +48,12 @@ from quorate.node.config.identity import save_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import key_prefix
-from quorate.node.etcd.member import archive_directory, etcd_binary, member_name, member_settings, never_voted_file
+from quorate.node.etcd.member import archive_directory, etcd_binary, learner_marker_path, member_name, member_settings
 from quorate.node.etcd.member_age import blocked_member_file
-from quorate.node.etcd.release_check import check_etcd_of_node, version_of
+from quorate.node.etcd.release_check import check_etcd_of_node, read_binary_version
 from quorate.node.etcd.temporary_member import PeerList, fetch_members, peer_list, temporary_member_certificate
-from quorate.node.quorum.light_config import light_kind, open_witness
-from quorate.node.quorum.light_state import LightStateFile
+from quorate.node.quorum.light_config import light_witness_kind, open_witness
+from quorate.node.quorum.light_state import LightWitnessStateFile
 from quorate.node.setup.force_quorum_plan import ForceQuorumPlan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
@@ -63,13 +63,13 @@ from quorate.runtime.process_setup import etcd_environment, export_proxy
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread
 
-RECORD_TIMEOUT_S: Final = 10.0
-LEADER_TIMEOUT_S: Final = 30.0
-LISTED_TIMEOUT_S: Final = 5.0
+WITNESS_TIMEOUT_S: Final = 10.0
+LEADER_ELECTION_TIMEOUT_S: Final = 30.0
+MEMBER_LIST_TIMEOUT_S: Final = 5.0
 """How long to wait for the local etcd member to list all recorded voters. A record may name a removed voter."""
-REMOVAL_TIMEOUT_S: Final = 60.0
+VOTER_REMOVAL_TIMEOUT_S: Final = 60.0
 """The timeout for removing all lost voters. etcd removes a member only after all voters have been connected for 5 s."""
-STOP_TIMEOUT_S: Final = 5.0
+ETCD_STOP_TIMEOUT_S: Final = 5.0
 POLL_INTERVAL_S: Final = 0.2
 
 ProgressCallback = Callable[[str], None]
@@ -85,7 +85,7 @@ async def force_quorum(
     """
     settings = load(file_paths.settings)
     export_proxy(Proxy(settings.proxy, settings.no_proxy))
-    if problems := check_etcd_of_node(file_paths, settings, plan.own.name).problems:
+    if problems := check_etcd_of_node(file_paths, settings, plan.local_node.name).problems:
         raise Refused(problems)
     directory = file_paths.run / "forcing"
     shutil.rmtree(directory, ignore_errors=True)  # temporary members of an interrupted attempt: not needed
@@ -94,13 +94,13 @@ async def force_quorum(
         if plan.light:
             await _claim_witness_record(file_paths, plan, report)
         async with (
-            _own_addresses(plan, managed=settings.manage_fabric and os.geteuid() == 0),
+            _hold_fabric_addresses(plan, managed=settings.manage_fabric and os.geteuid() == 0),
             (_run_new_member if plan.seed else _run_members)(file_paths, plan, directory, settings.etcd) as running,
-            EtcdClient([plan.own.client_url], tls=tls_context(file_paths.pki)) as etcd_client,
+            EtcdClient([plan.local_node.client_url], tls=tls_context(file_paths.pki)) as etcd_client,
         ):
             await _wait_for_leader(etcd_client, running)
-            report(f"the cluster database works with the data of {with_node_prefix(plan.own.name)}")
-            await _remove_others(etcd_client, plan, report)
+            report(f"the cluster database works with the data of {with_node_prefix(plan.local_node.name)}")
+            await _remove_other_members(etcd_client, plan, report)
             view = await _record_result(etcd_client, plan, author=author, at=at)
         await in_thread(_prepare_start, file_paths, plan, view)
         return view.position.revision
@@ -110,10 +110,10 @@ async def force_quorum(
 
 def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterView) -> None:
     """Make the daemon connect only to the local etcd member on its next start: a lost voter could serve stale data."""
-    data_dir = file_paths.store / member_name(plan.own.node)
+    data_dir = file_paths.store / member_name(plan.local_node.node)
     for stale_file in (
         blocked_member_file(data_dir),
-        never_voted_file(data_dir),
+        learner_marker_path(data_dir),
         file_paths.seen_logs,
         file_paths.read_position,
     ):
@@ -129,13 +129,13 @@ def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterVi
 async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
     """Claim the light witness unconditionally for this node, so that a lost node cannot start alone."""
     spec = plan.saved_cluster.quorum
-    kind = light_kind(spec)
+    kind = light_witness_kind(spec)
     assert kind is not None
     cluster, node = plan.identity.cluster_id, plan.identity.node
-    state_file = LightStateFile(file_paths.light_state)
+    state_file = LightWitnessStateFile(file_paths.light_state)
     await state_file.select_witness(kind, spec.path)
     try:
-        witness = await open_witness(file_paths, kind, spec.path, cluster, RECORD_TIMEOUT_S)
+        witness = await open_witness(file_paths, kind, spec.path, cluster, WITNESS_TIMEOUT_S)
         previous = await witness.read()
         if previous is None and state_file.state.seen:
             raise Refused([error("light_witness_empty", path=spec.path)])
@@ -148,16 +148,18 @@ async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, re
         raise Refused([error("light_witness_busy", path=spec.path)])
     await state_file.record_generation(record.generation)
     await state_file.record_swap(alone=True)
-    report(f"the light witness names {with_node_prefix(plan.own.name)}, so a lost node that starts alone is blocked")
+    report(
+        f"the light witness names {with_node_prefix(plan.local_node.name)}, so a lost node that starts alone is blocked"
+    )
 
 
 @contextlib.asynccontextmanager
-async def _own_addresses(plan: ForceQuorumPlan, *, managed: bool) -> AsyncIterator[None]:
+async def _hold_fabric_addresses(plan: ForceQuorumPlan, *, managed: bool) -> AsyncIterator[None]:
     if not managed:
         yield
         return
     routes = RouteManager()
-    addresses = [spec.fabric_address for spec in (plan.own, *plan.replaced_nodes)]
+    addresses = [spec.fabric_address for spec in (plan.local_node, *plan.replaced_nodes)]
     try:
         for address in addresses:
             routes.add_address(address)
@@ -176,7 +178,7 @@ class _MemberProcesses(MutableState):
     async def start(self, settings: MemberSettings, etcd: str, directory: Path) -> None:
         """Start an etcd member process, with its log file in `directory`."""
         binary = etcd_binary(etcd)
-        version = await in_thread(version_of, binary)
+        version = await in_thread(read_binary_version, binary)
         with await in_thread((directory / f"{settings.name}.log").open, "wb") as log:
             self.logs.append(Path(log.name))
             self.processes.append(
@@ -185,7 +187,7 @@ class _MemberProcesses(MutableState):
 
     async def aclose(self) -> None:
         """Stop all etcd processes that were started."""
-        await asyncio.gather(*(stop_owned(process, STOP_TIMEOUT_S) for process in self.processes))
+        await asyncio.gather(*(stop_owned(process, ETCD_STOP_TIMEOUT_S) for process in self.processes))
 
     def ended(self) -> tuple[str, str] | None:
         """Return the name and last log line of an etcd process that has exited, or None if all are running."""
@@ -201,15 +203,17 @@ async def _run_members(
     file_paths: FilePaths, plan: ForceQuorumPlan, directory: Path, etcd: str
 ) -> AsyncIterator[_MemberProcesses]:
     timings = PROFILES[plan.saved_cluster.cluster.profile]
-    peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
-    tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, directory / "pki")
-    jobs = [(plan.own, file_paths.store / member_name(plan.own.node))]
+    peers: PeerList = (
+        (member_name(plan.local_node.node), f"{plan.local_node.fabric_address}:{plan.local_node.peer_port}"),
+    )
+    tls = temporary_member_certificate(file_paths, plan.local_node, plan.replaced_nodes, directory / "pki")
+    jobs = [(plan.local_node, file_paths.store / member_name(plan.local_node.node))]
     jobs += [(spec, directory / member_name(spec.node)) for spec in plan.replaced_nodes]
     async with contextlib.aclosing(_MemberProcesses()) as running:
         for spec, data_dir in jobs:
-            if spec is not plan.own and len(running.processes) == 1:
+            if spec is not plan.local_node and len(running.processes) == 1:
                 peers = await _listed_members(file_paths, plan)
-            if spec is not plan.own and f"{spec.fabric_address}:{spec.peer_port}" not in dict(peers).values():
+            if spec is not plan.local_node and f"{spec.fabric_address}:{spec.peer_port}" not in dict(peers).values():
                 continue  # an earlier attempt has already removed this member
             settings = member_settings(
                 spec, data_dir, peers, cluster=plan.identity.cluster_id, timings=timings, tls=tls, new=False
@@ -224,7 +228,7 @@ async def _run_new_member(
 ) -> AsyncIterator[_MemberProcesses]:
     """Run a new one-member etcd cluster on a copy of `plan.seed`. On success, it replaces the local member's data."""
     assert plan.seed is not None
-    own, data_dir = plan.own, file_paths.store / member_name(plan.own.node)
+    own, data_dir = plan.local_node, file_paths.store / member_name(plan.local_node.node)
     draft = data_dir.with_name(f"{data_dir.name}.forcing")
     settings = member_settings(
         own,
@@ -254,23 +258,27 @@ def _install(draft: Path, data_dir: Path) -> None:
     ):  # further members would get only the new log, without the keys
         raise UnreadableDataFile("etcd has written no snapshot")
     if data_dir.exists():
-        never_voted_file(data_dir).unlink(missing_ok=True)  # the voters are lost, so this data may be the newest
-        archive_directory(data_dir, never_voted_file(data_dir))
+        learner_marker_path(data_dir).unlink(missing_ok=True)  # the voters are lost, so this data may be the newest
+        archive_directory(data_dir, learner_marker_path(data_dir))
     draft.rename(data_dir)
 
 
 async def _listed_members(file_paths: FilePaths, plan: ForceQuorumPlan) -> PeerList:
-    voters = [spec.peer_url for spec in (plan.own, *plan.lost) if spec.votes]
-    found = await fetch_members(file_paths, plan.own, voters, LISTED_TIMEOUT_S)
-    found = found or await fetch_members(file_paths, plan.own, [plan.own.peer_url], LEADER_TIMEOUT_S)
+    voters = [spec.peer_url for spec in (plan.local_node, *plan.lost) if spec.votes]
+    found = await fetch_members(file_paths, plan.local_node, voters, MEMBER_LIST_TIMEOUT_S)
+    found = found or await fetch_members(
+        file_paths, plan.local_node, [plan.local_node.peer_url], LEADER_ELECTION_TIMEOUT_S
+    )
     if not found:
-        raise Refused([error("voters_not_reported", node=plan.own.name, limit_s=f"{LEADER_TIMEOUT_S:g}")])
+        raise Refused(
+            [error("voters_not_reported", node=plan.local_node.name, limit_s=f"{LEADER_ELECTION_TIMEOUT_S:g}")]
+        )
     return peer_list(found)
 
 
 async def _wait_for_leader(etcd_client: EtcdClient, running: _MemberProcesses) -> None:
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(LEADER_TIMEOUT_S):
+        async with asyncio.timeout(LEADER_ELECTION_TIMEOUT_S):
             while not running.ended():
                 with contextlib.suppress(EtcdError):
                     await etcd_client.members(timeout_s=1.0)
@@ -278,19 +286,19 @@ async def _wait_for_leader(etcd_client: EtcdClient, running: _MemberProcesses) -
                 await asyncio.sleep(POLL_INTERVAL_S)
     if ended := running.ended():
         raise Refused([error("forcing_member_ended", member=ended[0], line=ended[1])])
-    raise Refused([error("no_leader", limit_s=f"{LEADER_TIMEOUT_S:g}")])
+    raise Refused([error("no_leader", limit_s=f"{LEADER_ELECTION_TIMEOUT_S:g}")])
 
 
-async def _remove_others(etcd_client: EtcdClient, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
+async def _remove_other_members(etcd_client: EtcdClient, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
     """Remove all other etcd members. The temporary ones go last, because they are needed for the majority."""
     temporary_urls = {spec.peer_url for spec in plan.replaced_nodes}
 
     def rank(member: Member) -> bool:
         return bool(temporary_urls & set(member.peerURLs))
 
-    own = plan.own.peer_url
+    own = plan.local_node.peer_url
     try:
-        async with asyncio.timeout(REMOVAL_TIMEOUT_S):
+        async with asyncio.timeout(VOTER_REMOVAL_TIMEOUT_S):
             while True:
                 try:
                     members = await etcd_client.members(timeout_s=5.0)
@@ -320,11 +328,11 @@ async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, auth
         view.reset(snapshot.position, snapshot.items)
         writes: list[Write] = []
         for node, known in view.nodes.items():
-            spec = replace(known.record, votes=int(node == plan.own.node), vote_pending=False)
+            spec = replace(known.record, votes=int(node == plan.local_node.node), vote_pending=False)
             if spec != known.record:
                 writes.append(Put(f"{keys.SPEC_NODE}{node}", encode(spec)))
         for node, member in view.authority.up().items():
-            if node != plan.own.node:
+            if node != plan.local_node.node:
                 record = member.record
                 down = MemberRecord(
                     node=node,
@@ -352,7 +360,9 @@ async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, auth
             leader = CoordinatorRecord(node=coordinator.record.node, epoch=epoch)
             writes.append(Put(keys.COORDINATOR, encode(leader)))
         lost = (*(spec.node for spec in plan.lost), *((QUORUM_RESOURCE_VOTER_ID,) if plan.quorum_lost else ()))
-        forced = ForcedQuorum(at=at, author=author, node=plan.own.node, without=lost, had_vote=bool(plan.own.votes))
+        forced = ForcedQuorum(
+            at=at, author=author, node=plan.local_node.node, without=lost, had_vote=bool(plan.local_node.votes)
+        )
         writes.append(Put(keys.FORCED_QUORUM, encode(forced)))
         guards = [KeyUnchanged(keys.COORDINATOR, coordinator.revision)] if coordinator is not None else []
         committed = await store.commit(guards, writes, timeout_s=10.0)

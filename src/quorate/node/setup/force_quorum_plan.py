@@ -18,9 +18,9 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.member import archived_directories, member_name, never_voted_file
+from quorate.node.etcd.member import archived_directories, learner_marker_path, member_name
 from quorate.node.etcd.member_age import blocked_member_file
-from quorate.node.hardening import lock_for_process
+from quorate.node.hardening import acquire_process_lock
 
 
 class ForceQuorumPlan(LocalValue):
@@ -28,7 +28,7 @@ class ForceQuorumPlan(LocalValue):
 
     identity: Identity
     saved_cluster: SavedCluster
-    own: NodeSpec
+    local_node: NodeSpec
     lost: tuple[NodeSpec, ...]
     quorum_lost: bool
     """True if the quorum resource has a vote and is declared lost."""
@@ -48,7 +48,7 @@ class ForceQuorumPlan(LocalValue):
         return self.lost[: majority_of(voters) - 1]
 
     @property
-    def names(self) -> tuple[str, ...]:
+    def lost_names(self) -> tuple[str, ...]:
         """The names of all nodes and witnesses that are declared lost."""
         return (
             *(spec.name for spec in self.lost),
@@ -66,16 +66,16 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorum
     if identity is None:
         raise Refused([error("not_a_node", where=str(file_paths.identity))])
     problems: list[Problem] = []
-    alone = lock_for_process(file_paths.sentinel_lock, 0.0)
+    alone = acquire_process_lock(file_paths.sentinel_lock, 0.0)
     saved_cluster = load_saved_cluster(file_paths, identity)
     if alone is None:
         problems.append(error("node_runs"))
     own = next((spec for spec in saved_cluster.nodes if spec.node == identity.node), None)
     data = file_paths.store / member_name(identity.node)
-    seed = _seed(data, own) if own is not None and saved_cluster.quorum.model != "disk_only" else None
+    seed = _find_seed_directory(data, own) if own is not None and saved_cluster.quorum.model != "disk_only" else None
     if own is None or not (seed or (own.votes and data.is_dir())):
         problems.append(error("no_database_copy", where=str(data), node=identity.name))
-    lost, quorum_lost, named = _lost(saved_cluster, identity, without)
+    lost, quorum_lost, named = _lost_voters(saved_cluster, identity, without)
     problems += named
     light = saved_cluster.quorum.kind in LIGHT_WITNESS_STORAGE_KINDS
     if not (lost or quorum_lost or seed or light or blocked_member_file(data).exists()):
@@ -101,11 +101,11 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorum
     return plan
 
 
-def _seed(data: Path, own: NodeSpec) -> Path | None:
+def _find_seed_directory(data: Path, own: NodeSpec) -> Path | None:
     """Return the newest complete etcd data of a node that has given up its vote, or whose WAL is incomplete."""
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
-    directories = [*archived_directories(data), *(() if never_voted_file(data).exists() else (data,))]
+    directories = [*archived_directories(data), *(() if learner_marker_path(data).exists() else (data,))]
     voted = next((directory for directory in reversed(directories) if data_file_path(directory).exists()), None)
     with contextlib.suppress(UnreadableDataFile):
         if voted is not None and read_applied_index(data) > read_applied_index(voted):
@@ -113,7 +113,7 @@ def _seed(data: Path, own: NodeSpec) -> Path | None:
     return voted
 
 
-def _lost(
+def _lost_voters(
     saved_cluster: SavedCluster, identity: Identity, without: tuple[str, ...]
 ) -> tuple[tuple[NodeSpec, ...], bool, list[Problem]]:
     problems: list[Problem] = []

@@ -19,13 +19,13 @@ from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue, encode
 from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.node.config import settings as node_settings
-from quorate.node.config.identity import Identity, SavedCluster, load_identity, write_file
+from quorate.node.config.identity import Identity, SavedCluster, load_identity, write_file_atomically
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import ARCHIVE_PREFIX
 from quorate.node.config.settings import render_settings
 from quorate.node.etcd.release_check import check_etcd
 
-PORTS: Final = {
+PORT_SETTING_KEYS: Final = {
     "api": "api_port",
     "heartbeat": "heartbeat_port",
     "client": "client_port",
@@ -35,10 +35,10 @@ PORTS: Final = {
 """The names of ports that the option `--port` accepts, each with its key in node.toml."""
 
 
-FILES_BEFORE_IDENTITY: Final = ("pki", "replica.json")
+FILES_INSTALLED_FIRST: Final = ("pki", "replica.json")
 """The staged files and directories that are moved into the state directory before the node's identity file."""
 
-MOVING_MARKER: Final = "moving"
+MOVE_STARTED_MARKER_FILE: Final = "moving"
 """A marker file in the staging directory: the state directory may contain files of an interrupted install."""
 
 
@@ -67,7 +67,7 @@ def machine_problems(file_paths: FilePaths) -> list[Problem]:
         names = sorted(
             entry.name
             for entry in file_paths.state.iterdir()
-            if entry not in leftovers(file_paths) and not entry.name.startswith(ARCHIVE_PREFIX)
+            if entry not in partial_install_files(file_paths) and not entry.name.startswith(ARCHIVE_PREFIX)
         )
     except FileNotFoundError:
         names = []
@@ -110,11 +110,13 @@ def resolve_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict
         settings = node_settings.load(file_paths.settings)
     except Refused as refused:
         return {}, list(refused.problems)
-    ports = {key: int(getattr(settings, key)) for key in PORTS.values()}
+    ports = {key: int(getattr(settings, key)) for key in PORT_SETTING_KEYS.values()}
     for name, port in given.items():
-        key = PORTS.get(name)
+        key = PORT_SETTING_KEYS.get(name)
         if key is None:
-            problems.append(error("port_unknown", where="port", name=quote_name(name), names=", ".join(PORTS)))
+            problems.append(
+                error("port_unknown", where="port", name=quote_name(name), names=", ".join(PORT_SETTING_KEYS))
+            )
         elif not 0 < port < 65536:
             problems.append(error("port_range", where=f"port.{name}", port=port))
         elif file_paths.settings.exists() and ports[key] != port:
@@ -146,9 +148,9 @@ def install_node(file_paths: FilePaths, installation: NodeInstallation) -> None:
         _undo(file_paths)
         _stage(staging, installation)
         with _settings_written(file_paths, installation.ports):
-            (staging / MOVING_MARKER).touch()
+            (staging / MOVE_STARTED_MARKER_FILE).touch()
             fsync_directory(staging)
-            for name in FILES_BEFORE_IDENTITY:
+            for name in FILES_INSTALLED_FIRST:
                 (staging / name).rename(file_paths.state / name)
             fsync_directory(file_paths.state)
             _move_identity(staging / file_paths.identity.name, file_paths)
@@ -176,19 +178,21 @@ def staging_directory(file_paths: FilePaths) -> Path:
     return file_paths.state / ".installing"
 
 
-def leftovers(file_paths: FilePaths) -> tuple[Path, ...]:
+def partial_install_files(file_paths: FilePaths) -> tuple[Path, ...]:
     """Return the files left behind by an interrupted installation. The result is empty if this machine is a node."""
     staging = staging_directory(file_paths)
     if file_paths.identity.exists() or not staging.exists():
         return ()
     moved = (
-        tuple(file_paths.state / name for name in FILES_BEFORE_IDENTITY) if (staging / MOVING_MARKER).exists() else ()
+        tuple(file_paths.state / name for name in FILES_INSTALLED_FIRST)
+        if (staging / MOVE_STARTED_MARKER_FILE).exists()
+        else ()
     )
     return (*moved, staging)
 
 
 def _undo(file_paths: FilePaths) -> None:
-    for path in leftovers(file_paths):
+    for path in partial_install_files(file_paths):
         if path.is_dir():
             shutil.rmtree(path, ignore_errors=True)
         else:
@@ -213,7 +217,7 @@ def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterat
     defaults = node_settings.Settings()
     chosen = {key: port for key, port in ports.items() if port != getattr(defaults, key)}
     try:
-        write_file(file_paths.settings, render_settings(chosen).encode(), mode=0o644)
+        write_file_atomically(file_paths.settings, render_settings(chosen).encode(), mode=0o644)
         yield
     except BaseException:
         file_paths.settings.unlink(missing_ok=True)

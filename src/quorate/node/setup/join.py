@@ -25,7 +25,7 @@ from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.etcd.release_check import check_etcd
-from quorate.node.keys.certificate_signer import node_files
+from quorate.node.keys.certificate_signer import build_pki_files
 from quorate.node.setup.install import NodeInstallation, address_problems, install_node, machine_problems, resolve_ports
 from quorate.wire.join_token import BadToken, JoinToken, decode_token
 
@@ -43,20 +43,20 @@ class JoinOptions(LocalValue):
     """All addresses of this machine."""
 
 
-Enroll = Callable[[JoinToken, EnrolmentRequest], EnrolmentResponse]
+EnrollFunction = Callable[[JoinToken, EnrolmentRequest], EnrolmentResponse]
 """A function that sends the join request to the cluster and returns the response.
 
 It raises Refused if the cluster rejects the request. After any other error, the request is safe to retry."""
 
 
-def join_cluster(file_paths: FilePaths, options: JoinOptions, enroll: Enroll) -> EnrolmentResponse:
+def join_cluster(file_paths: FilePaths, options: JoinOptions, enroll: EnrollFunction) -> EnrolmentResponse:
     """Join this machine to an existing cluster. Raises Refused with all problems; errors of `enroll` propagate."""
     ports, port_problems = resolve_ports(file_paths, options.ports)
     problems = machine_problems(file_paths) + port_problems + name_problems(options.node_name, "node_name", host=True)
     problems += _address_syntax_problems(options.networks)
     if options.check_addresses:
         problems += address_problems(options.networks)
-    token = read_token(options.token, problems)
+    token = parse_join_token(options.token, problems)
     if token is None or has_errors(problems):
         raise Refused(problems)
     directory = file_paths.state.with_name(file_paths.state.name + ".joining")
@@ -95,7 +95,7 @@ def _install(file_paths: FilePaths, response: EnrolmentResponse, key: bytes, por
         cluster_id=response.cluster.id, cluster_name=response.cluster.name, node=response.node, name=me.name
     )
     saved = SavedCluster(cluster_id=response.cluster.id, cluster=response.cluster, nodes=response.nodes)
-    install_node(file_paths, NodeInstallation(identity, saved, node_files(response.credentials, key), ports))
+    install_node(file_paths, NodeInstallation(identity, saved, build_pki_files(response.credentials, key), ports))
 
 
 def _address_syntax_problems(networks: Mapping[str, str]) -> list[Problem]:
@@ -109,7 +109,7 @@ def _address_syntax_problems(networks: Mapping[str, str]) -> list[Problem]:
     return problems
 
 
-def read_token(token_text: str, problems: list[Problem]) -> JoinToken | None:
+def parse_join_token(token_text: str, problems: list[Problem]) -> JoinToken | None:
     """Return the decoded token. If `token_text` is not a token, add a problem to `problems` and return None."""
     try:
         return decode_token(token_text)

@@ -25,16 +25,16 @@ from quorate.model.quorum.witness_host import WitnessHostState, WitnessJoinReque
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd
-from quorate.node.setup.join import load_or_create_key, read_token
+from quorate.node.setup.join import load_or_create_key, parse_join_token
 from quorate.node.witness.files import WitnessDirectory, witness_records, witness_root
 from quorate.wire.join_token import JoinToken
 
-FIRST_PORT: Final = 7422
+FIRST_WITNESS_PEER_PORT: Final = 7422
 """The etcd peer port for a witness host's first cluster. Each further cluster uses the next two ports."""
 
 _CLUSTER_ID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
-Enroll = Callable[[JoinToken, WitnessJoinRequest], WitnessJoinResponse]
+EnrollFunction = Callable[[JoinToken, WitnessJoinRequest], WitnessJoinResponse]
 
 
 def join_as_witness(
@@ -43,7 +43,7 @@ def join_as_witness(
     name: str,
     address: str,
     port: int | None,
-    enroll: Enroll,
+    enroll: EnrollFunction,
     *,
     check: bool = True,
 ) -> WitnessHostState:
@@ -53,7 +53,7 @@ def join_as_witness(
     problems += _port_problems(file_paths, peer_port)
     etcd = check_etcd(Settings(), may_be_missing=True)
     problems += etcd.problems
-    token = read_token(token_text, problems)
+    token = parse_join_token(token_text, problems)
     if token is None or problems:
         raise Refused(problems)
     directory = witness_root(file_paths) / f"joining-{hashlib.sha256(token.secret).hexdigest()[:12]}"
@@ -134,7 +134,7 @@ def _address_problems(address: str) -> list[Problem]:
 
 def _free_port(file_paths: FilePaths) -> int:
     taken = {record.peer_port for record in witness_records(file_paths).values()}
-    return next(port for port in range(FIRST_PORT, 65535, 2) if port not in taken)
+    return next(port for port in range(FIRST_WITNESS_PEER_PORT, 65535, 2) if port not in taken)
 
 
 def _port_problems(file_paths: FilePaths, port: int) -> list[Problem]:

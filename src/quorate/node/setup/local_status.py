@@ -16,7 +16,7 @@ from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.config.settings import load
-from quorate.node.etcd.release_check import missing_etcd
+from quorate.node.etcd.release_check import check_etcd_installed
 from quorate.node.hardening import is_locked
 
 
@@ -29,7 +29,7 @@ class MachineState(enum.IntEnum):
     RUNNING = 19
 
 
-DESCRIPTIONS: Final = {
+MACHINE_STATE_DESCRIPTIONS: Final = {
     MachineState.NOT_INSTALLED: "not installed: parts of the software are missing",
     MachineState.NOT_CONFIGURED: "not configured: this machine does not belong to a cluster",
     MachineState.NOT_RUNNING: "not running: this machine is a node, but its daemon is stopped",
@@ -68,13 +68,13 @@ def local_state(file_paths: FilePaths) -> LocalState:
     state = MachineState.NOT_CONFIGURED
     if file_paths.identity.exists():
         state = MachineState.RUNNING if is_locked(file_paths.sentinel_lock) else MachineState.NOT_RUNNING
-    elif missing := _missing(file_paths):
+    elif missing := _missing_etcd_problem(file_paths):
         state = MachineState.NOT_INSTALLED
         problems.append(missing)
     return LocalState(
         value=int(state),
         state=state.name.lower(),
-        description=DESCRIPTIONS[state],
+        description=MACHINE_STATE_DESCRIPTIONS[state],
         cluster=cluster,
         node=node,
         number=number,
@@ -89,14 +89,14 @@ def blocked_unit_warnings(file_paths: FilePaths) -> list[Problem]:
     return [warning("unit_stays_blocked", where="machine", unit=unit, file=str(path)) for unit, path in blocked.items()]
 
 
-def _missing(file_paths: FilePaths) -> Problem | None:
+def _missing_etcd_problem(file_paths: FilePaths) -> Problem | None:
     try:
-        return missing_etcd(load(file_paths.settings).etcd)
+        return check_etcd_installed(load(file_paths.settings).etcd)
     except Refused:
         return None  # invalid settings do not mean that software is missing
 
 
-def clean_up(file_paths: FilePaths, *, force: bool) -> Path | None:
+def clean_up_node_state(file_paths: FilePaths, *, force: bool) -> Path | None:
     """Archive this machine's state directory and return its new path, or None if there is no state.
 
     Nothing is deleted. Raises Refused if the node is running, if `force` is not set, or if the rename fails.

@@ -7,13 +7,13 @@ from typing import Literal
 
 from quorate.model.base import Value
 
-Phase = Literal["check the machine", "create the keys", "write the files"]
+SetupPhase = Literal["check the machine", "create the keys", "write the files"]
 
 
 class SetupProgress(Value, frozen=True, kw_only=True):
     """A progress event of a command that sets up a machine."""
 
-    phase: Phase
+    phase: SetupPhase
     type: Literal["start", "continue", "end"]
     """Whether the phase starts, continues or ends."""
     severity: Literal["info", "error"]
@@ -32,11 +32,11 @@ class ProgressReporter:
 
     def __init__(self, report: ProgressCallback) -> None:
         self._report = report
-        self._phase: Phase = "check the machine"
+        self._phase: SetupPhase = "check the machine"
         self._object = ""
         self._percent = 0
 
-    def start(self, phase: Phase, about: str) -> None:
+    def start(self, phase: SetupPhase, about: str) -> None:
         """Report the start of a setup phase. `about` names the node, network or cluster that it works on."""
         self._phase, self._object = phase, about
         self._send("start", about)

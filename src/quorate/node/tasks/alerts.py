@@ -37,18 +37,18 @@ from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
-TICK_S: Final = 2.0
-IDLE_INTERVAL_S: Final = 30.0
+POLL_INTERVAL_S: Final = 2.0
+IDLE_POLL_INTERVAL_S: Final = 30.0
 """Seconds between problem scans while the store is unchanged. Some problems arise just as time passes."""
 MAX_DUTY_CYCLE: Final = 0.02
-"""The maximum fraction of time spent scanning for problems. No pause is longer than `IDLE_INTERVAL_S`."""
-CACHE_DELAY_S: Final = 0.3
+"""The maximum fraction of time spent scanning for problems. No pause is longer than `IDLE_POLL_INTERVAL_S`."""
+CACHE_UPDATE_DELAY_S: Final = 0.3
 """Seconds until the cache has a newly written alert."""
 
 _Message = tuple[Alert, AlertReceiver, NotificationPhase]
 
 
-class _Result(LocalValue):
+class _DeliveryResult(LocalValue):
     """`problem` is the reason why the delivery failed, or empty on success."""
 
     alert: str
@@ -80,7 +80,7 @@ class AlertTask:
         self._next_check_s = self._quiet_until_s = 0.0
         self._busy = set[str]()
         """The names of the alert receivers with a delivery in progress."""
-        self._results = list[_Result]()
+        self._results = list[_DeliveryResult]()
         """The delivery results that are not written to the store yet."""
         self._recorded_revision = 0
         """The store revision of the last recorded delivery. Until the cache reaches it, sent messages still seem
@@ -93,7 +93,7 @@ class AlertTask:
         self._busy.clear()  # after an error of this task, no delivery is in progress
         async with asyncio.TaskGroup() as deliveries:
             while True:
-                await asyncio.sleep(TICK_S)
+                await asyncio.sleep(POLL_INTERVAL_S)
                 if not self._context.leads() or not (self._view.alert_receivers or self._view.alerts):
                     self._watch = AlertTracker()
                     self._results.clear()
@@ -101,7 +101,7 @@ class AlertTask:
                     continue
                 try:
                     if await self.update_alerts(asyncio.get_running_loop().time()):
-                        await asyncio.sleep(CACHE_DELAY_S)
+                        await asyncio.sleep(CACHE_UPDATE_DELAY_S)
                     self.send_due(deliveries)
                     await self.record_results()
                 except StoreError as problem:
@@ -126,8 +126,8 @@ class AlertTask:
         began_s = asyncio.get_running_loop().time()
         problems = await self._read_problems()
         took_s = asyncio.get_running_loop().time() - began_s
-        self._seen_revision, self._quiet_until_s = revision, now_s + IDLE_INTERVAL_S
-        self._next_check_s = now_s + min(took_s / MAX_DUTY_CYCLE, IDLE_INTERVAL_S)
+        self._seen_revision, self._quiet_until_s = revision, now_s + IDLE_POLL_INTERVAL_S
+        self._next_check_s = now_s + min(took_s / MAX_DUTY_CYCLE, IDLE_POLL_INTERVAL_S)
         wall_s = self._context.wall_time_s()
         found = self._watch.update(
             self._view, problems, wall_s, lambda: create_change_id(wall_s, self._entropy(ULID_RANDOM_BYTES))
@@ -158,9 +158,9 @@ class AlertTask:
             for alert, receiver, phase in messages:
                 if not self._context.leads():
                     return
-                message = build_message(cluster_name(self._context), alert, phase)
-                why = await deliver(self._sender, self._secret_keys, receiver, message)
-                self._results.append(_Result(alert.id, name, phase, self._context.wall_time_s(), why))
+                message = build_alert_message(cluster_name(self._context), alert, phase)
+                why = await deliver_alert(self._sender, self._secret_keys, receiver, message)
+                self._results.append(_DeliveryResult(alert.id, name, phase, self._context.wall_time_s(), why))
                 if why:
                     return
         finally:
@@ -168,9 +168,9 @@ class AlertTask:
 
     async def record_results(self) -> None:
         """Write the pending delivery results to their alerts' records in the store. Raises StoreError."""
-        for own in dict.fromkeys(result.alert for result in self._results):
-            results = [result for result in self._results if result.alert == own]
-            if (known := self._view.alerts.get(own)) is not None:
+        for alert_id in dict.fromkeys(result.alert for result in self._results):
+            results = [result for result in self._results if result.alert == alert_id]
+            if (known := self._view.alerts.get(alert_id)) is not None:
                 alert = known.record
                 for one in results:
                     alert = with_delivery_result(alert, one.receiver, one.phase, one.at_s, one.problem)
@@ -191,13 +191,15 @@ class AlertTask:
         surplus = alerts_to_prune(self._view) if known is None else []
         writes: list[Write] = [
             Put(keys.ALERT + alert.id, encode(alert)),
-            *(Delete(keys.ALERT + own) for own in surplus),
+            *(Delete(keys.ALERT + alert_id) for alert_id in surplus),
         ]
         done = await self._store.commit(guards, writes)
         return done.position.revision if done.succeeded else None
 
 
-async def deliver(sender: AlertSender, secret_keys: SecretKeys, receiver: AlertReceiver, message: AlertMessage) -> str:
+async def deliver_alert(
+    sender: AlertSender, secret_keys: SecretKeys, receiver: AlertReceiver, message: AlertMessage
+) -> str:
     """Send an alert message to a receiver. Return "" on success; otherwise log and return the error text."""
     try:
         secrets = await in_thread(decrypt_secrets, receiver, secret_keys) if receiver.secrets else {}
@@ -216,7 +218,7 @@ def cluster_name(context: NodeContext) -> str:
     return (context.view.cluster.record if context.view.cluster is not None else context.saved_cluster.cluster).name
 
 
-def build_message(cluster: str, alert: Alert, phase: NotificationPhase) -> AlertMessage:
+def build_alert_message(cluster: str, alert: Alert, phase: NotificationPhase) -> AlertMessage:
     """Build the message that notifies a receiver of an alert."""
     has_ended = phase == "ended"
     what = alert.what if has_ended else alert.full_text

@@ -23,8 +23,8 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 5.0
-READ_TIMEOUT_S: Final = 15.0
-BATCH_SIZE: Final = 200
+STORE_READ_TIMEOUT_S: Final = 15.0
+MAX_WRITES_PER_TRANSACTION: Final = 200
 
 
 class AvailabilityTask:
@@ -33,9 +33,9 @@ class AvailabilityTask:
     def __init__(self, context: NodeContext) -> None:
         self._context, self._view = context, context.view
         self.recorder = InterruptionRecorder(context.node)
-        self._known: dict[str, GroupAvailability] = {}
-        self._known_of_epoch = 0
-        """The epoch of the coordinator for which `_known` is valid; 0 if the records must be read again."""
+        self._cached: dict[str, GroupAvailability] = {}
+        self._cached_epoch = 0
+        """The epoch of the coordinator for which `_cached` is valid; 0 if the records must be read again."""
         self._last = CoordinatorActivity(at_s=0.0)
 
     def on_change(self, changed: Collection[str] | None) -> None:
@@ -50,20 +50,20 @@ class AvailabilityTask:
             try:
                 await self.write()
             except StoreError as problem:
-                self._known_of_epoch = 0
+                self._cached_epoch = 0
                 log.info("availability", detail=f"interruptions of groups are not recorded yet: {problem}")
 
     async def write(self) -> None:
         """Write the changed availability records of groups, if this node is the coordinator. Raises StoreError."""
         coordinator, wall_s = self._view.authority.coordinator, self._context.wall_time_s()
         if coordinator is None or self._view.cluster is None or not self._context.leads():
-            self._known_of_epoch = 0
+            self._cached_epoch = 0
             return
-        if self._known_of_epoch != coordinator.record.epoch:
+        if self._cached_epoch != coordinator.record.epoch:
             await self._read(wall_s)
-            self._known_of_epoch = coordinator.record.epoch
+            self._cached_epoch = coordinator.record.epoch
         month_of = partial(month_and_end_at, load_time_zone(self._view.cluster_spec.time_zone))
-        made = availability_updates(self._view, self.recorder, self._known, wall_s, month_of)
+        made = availability_updates(self._view, self.recorder, self._cached, wall_s, month_of)
         writes = list[Write]()
         stopping = all(self._view.node_intent(node).stopping for node in self._view.authority.up())
         if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < COORDINATOR_ALIVE_INTERVAL_S:
@@ -72,25 +72,27 @@ class AvailabilityTask:
         for group, record in made.items():
             key = keys.AVAILABILITY + group
             writes.append(Put(key, encode(record)) if record is not None else Delete(key))
-        for first in range(0, len(writes), BATCH_SIZE):
+        for first in range(0, len(writes), MAX_WRITES_PER_TRANSACTION):
             guards = (KeyUnchanged(keys.COORDINATOR, coordinator.revision),)
-            if not (await self._context.store.commit(guards, writes[first : first + BATCH_SIZE])).succeeded:
-                self._known_of_epoch = 0
+            if not (
+                await self._context.store.commit(guards, writes[first : first + MAX_WRITES_PER_TRANSACTION])
+            ).succeeded:
+                self._cached_epoch = 0
                 return
-        self._known = {group: record for group, record in (self._known | made).items() if record is not None}
+        self._cached = {group: record for group, record in (self._cached | made).items() if record is not None}
 
     async def _read(self, wall_s: float) -> None:
         snapshot = await self._context.store.read(
-            keys=(keys.COORDINATOR_ACTIVITY,), prefixes=(keys.AVAILABILITY,), timeout_s=READ_TIMEOUT_S
+            keys=(keys.COORDINATOR_ACTIVITY,), prefixes=(keys.AVAILABILITY,), timeout_s=STORE_READ_TIMEOUT_S
         )
-        self._known, last = {}, None
+        self._cached, last = {}, None
         for item in snapshot.items:
             try:
                 if item.key == keys.COORDINATOR_ACTIVITY:
                     last = decode(item.value, CoordinatorActivity, item.key)
                 else:
                     group = item.key.removeprefix(keys.AVAILABILITY)
-                    self._known[group] = decode(item.value, GroupAvailability, item.key)
+                    self._cached[group] = decode(item.value, GroupAvailability, item.key)
             except CorruptData as damaged:
                 log.info("availability", detail=f"a damaged record is replaced: {damaged}")
-        record_quorum_loss(self._view, self.recorder, self._known, last, wall_s)
+        record_quorum_loss(self._view, self.recorder, self._cached, last, wall_s)

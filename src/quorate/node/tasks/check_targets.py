@@ -21,10 +21,10 @@ from quorate.runtime.process_setup import fixed_environment
 from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
 from quorate.runtime.tasks import start_task
 
-MAX_CHARACTERS: Final = 300
+MAX_ERROR_TEXT_LENGTH: Final = 300
 
 
-class CheckTargets:
+class CheckProber:
     """Probes the targets of one node health check, such as URLs, TCP ports or commands."""
 
     def __init__(self, spec: CheckSpec) -> None:
@@ -45,7 +45,7 @@ class CheckTargets:
                 task.cancel()
             await asyncio.wait(tasks)
         text = "; ".join(f"{target}: {task.result()}" for target, task in zip(self._spec.targets, tasks, strict=True))
-        return "".join(one if one.isprintable() else " " for one in text[:MAX_CHARACTERS])
+        return "".join(one if one.isprintable() else " " for one in text[:MAX_ERROR_TEXT_LENGTH])
 
     async def _problem(self, text: str) -> str:
         try:
@@ -103,7 +103,7 @@ def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) ->
     result = ChildProgram(
         arguments,
         timeout_s=timeout_s,
-        max_bytes=MAX_CHARACTERS,
+        max_bytes=MAX_ERROR_TEXT_LENGTH,
         keep_tail=True,
         errors="in output",
         environment=fixed_environment(account),

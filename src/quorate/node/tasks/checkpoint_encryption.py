@@ -19,7 +19,7 @@ from quorate.node.tasks.checkpoint_store import StoredCheckpoint
 from quorate.ports.secret_keys import CannotDecrypt
 
 
-class CheckpointUnusable(Exception):
+class UnusableCheckpointError(Exception):
     """The stored content of a checkpoint cannot be verified or decrypted on this node."""
 
 
@@ -45,11 +45,11 @@ class CheckpointCipher:
         return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
 
     def decrypt(self, stored: StoredCheckpoint, resource: str, checkpoint: Checkpoint) -> bytes:
-        """Return the packed file tree from the stored content of a checkpoint. Raises CheckpointUnusable."""
+        """Return the packed file tree from the stored content of a checkpoint. Raises UnusableCheckpointError."""
         packed = stored.content
         if not checkpoint.secret:
             if hashlib.sha256(packed).hexdigest() != stored.state.digest:
-                raise CheckpointUnusable("the stored data do not match their checksum")
+                raise UnusableCheckpointError("the stored data do not match their checksum")
             return packed
         from quorate.adapters import encryption
 
@@ -60,4 +60,6 @@ class CheckpointCipher:
                     return encryption.decrypt(key, packed, f"{resource}/{checkpoint.id}")
         except CannotDecrypt as problem:
             why = str(problem)
-        raise CheckpointUnusable(why or "it was encrypted in another cluster or for another object, or it is damaged")
+        raise UnusableCheckpointError(
+            why or "it was encrypted in another cluster or for another object, or it is damaged"
+        )

@@ -21,8 +21,8 @@ from quorate.model.records import Delete, Guard, KeyUnchanged, Put, Write, uncha
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.ports.store import Store
 
-READ_TIMEOUT_S: Final = 5.0
-WRITE_TIMEOUT_S: Final = 5.0
+STORE_READ_TIMEOUT_S: Final = 5.0
+STORE_WRITE_TIMEOUT_S: Final = 5.0
 
 
 class StoredCheckpoint(LocalValue):
@@ -41,7 +41,7 @@ async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str
     """
     key = keys.checkpoint_key(resource, checkpoint_id)
     snapshot = await store.read(
-        keys=(key,), prefixes=(f"{keys.CHECKPOINT_DATA}{resource}/{checkpoint_id}/",), timeout_s=READ_TIMEOUT_S
+        keys=(key,), prefixes=(f"{keys.CHECKPOINT_DATA}{resource}/{checkpoint_id}/",), timeout_s=STORE_READ_TIMEOUT_S
     )
     item = snapshot.get(key)
     if item is None:
@@ -59,7 +59,7 @@ async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str
     return StoredCheckpoint(state, item.mod_revision, content)
 
 
-def owner_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
+def group_ownership_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
     """Return etcd transaction guards that hold only while `node` owns the resource's group, or None if it does not."""
     spec = view.resources.get(resource)
     assignment = view.assignments.get(spec.record.group) if spec is not None else None
@@ -96,7 +96,7 @@ class CheckpointWriter:
         `wanted` supplies its digest, time and node. Return None if another node has changed the record, or if this node
         no longer owns the group. Raises StoreError.
         """
-        guards = owner_guards(self._view, self._node, resource)
+        guards = group_ownership_guards(self._view, self._node, resource)
         if guards is None:
             return None
         chunks = [content[at : at + CHECKPOINT_CHUNK_BYTES] for at in range(0, len(content), CHECKPOINT_CHUNK_BYTES)]
@@ -114,7 +114,7 @@ class CheckpointWriter:
                 return None
             before = previous.record
             for number in range(1, len(chunks)):
-                if not (await self._store.commit(guards, [put(number)], timeout_s=WRITE_TIMEOUT_S)).succeeded:
+                if not (await self._store.commit(guards, [put(number)], timeout_s=STORE_WRITE_TIMEOUT_S)).succeeded:
                     return None
         state = replace(wanted, slot=slot, chunks=len(chunks), size_bytes=len(content), begun_chunks=before.max_chunks)
         deletions = [
@@ -154,10 +154,12 @@ class CheckpointWriter:
         state: CheckpointState,
         more: list[Write],
     ) -> Versioned[CheckpointState] | None:
-        guards = owner_guards(self._view, self._node, resource)
+        guards = group_ownership_guards(self._view, self._node, resource)
         if guards is None:
             return None
         key = keys.checkpoint_key(resource, checkpoint_id)
         current: Guard = unchanged_guard(key, previous)
-        done = await self._store.commit((*guards, current), (Put(key, encode(state)), *more), timeout_s=WRITE_TIMEOUT_S)
+        done = await self._store.commit(
+            (*guards, current), (Put(key, encode(state)), *more), timeout_s=STORE_WRITE_TIMEOUT_S
+        )
         return Versioned(state, done.position.revision) if done.succeeded else None

@@ -8,7 +8,7 @@
   While it waits, the group counts as coming online, so nothing takes it for stopped. If a resource restarts on the same
   node and its last changes could not be saved, nothing is restored: the local files are the newest.
 - After a resource has stopped, its file trees are saved once more, to include what it wrote while going offline. The
-  host's report of the stop is delayed for at most `LAST_SAVE_TIMEOUT_S`. Meanwhile the resource counts as running, so
+  host's report of the stop is delayed for at most `FINAL_SAVE_TIMEOUT_S`. Meanwhile the resource counts as running, so
   it does not start on another node yet.
 
 Files are read and written in threads. A hung disk affects only the resources with checkpoints on it.
@@ -40,18 +40,18 @@ from quorate.wire.file_tree import pack_tree, unpack_tree
 
 CHECK_INTERVAL_S: Final = 1.0
 DISK_TIMEOUT_S: Final = 10.0
-LAST_SAVE_TIMEOUT_S: Final = 3.0
-READ_TIMEOUT_S: Final = 15.0
+FINAL_SAVE_TIMEOUT_S: Final = 3.0
+RESTORE_READ_TIMEOUT_S: Final = 15.0
 """How long this node retries reading a checkpoint from the store before a restore."""
-RETRY_S: Final = 0.2
-BYTES_PER_S: Final = 100_000
+RETRY_INTERVAL_S: Final = 0.2
+CHECKPOINT_UPLOAD_BYTES_PER_S: Final = 100_000
 """The average upload rate limit per checkpoint, so that a large, often changing one does not fill etcd's history."""
 
 
 class _WatchedTree(MutableState):
     disk: DiskExecutor
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    seen: object = None
+    metadata: object = None
     token: int = 0
     """The number of the group assignment under which this node last restored or saved the files.
 
@@ -107,7 +107,7 @@ class CheckpointTask:
             self._watched.keys() - current - {(r, p) for r, p in self._watched if r in self._waiting_commands}
         ):
             if not self._watched[unused].lock.locked():
-                self._watched[unused].seen = None
+                self._watched[unused].metadata = None
         async with asyncio.TaskGroup() as tasks:
             for spec in specs:
                 for point in spec.checkpoints:
@@ -122,17 +122,17 @@ class CheckpointTask:
 
         If the command cannot be sent, `on_not_sent` reports that.
         """
-        own = command.spec.id
-        self._waiting_commands[own] = command
+        resource_id = command.spec.id
+        self._waiting_commands[resource_id] = command
         problem = ""
         try:
             for checkpoint in command.spec.checkpoints:
                 await self._restore(command, checkpoint)
         except Exception as fault:  # noqa: BLE001 - after any error, the resource has failed and the service goes on
             problem = str(fault) or type(fault).__name__
-        if self._waiting_commands.get(own) is not command:
+        if self._waiting_commands.get(resource_id) is not command:
             return  # a newer command has replaced this one
-        del self._waiting_commands[own]
+        del self._waiting_commands[resource_id]
         if problem:
             self._on_not_sent(command.spec, f"its checkpoint cannot be restored: {problem}")
         elif self._is_command_valid(command):
@@ -141,11 +141,11 @@ class CheckpointTask:
             self._on_not_sent(command.spec, "")
 
     async def _restore(self, command: BringOnline, checkpoint: Checkpoint) -> None:
-        own, path = command.spec.id, Path(checkpoint.path)
-        watched = self._watch(own, checkpoint)
+        resource_id, path = command.spec.id, Path(checkpoint.path)
+        watched = self._watch(resource_id, checkpoint)
         async with watched.lock:
             try:
-                stored = await self._read(own, checkpoint)
+                stored = await self._read(resource_id, checkpoint)
             except StoreError:
                 if watched.token != command.token:
                     raise
@@ -162,28 +162,28 @@ class CheckpointTask:
                 )
                 return
             if stored.state.chunks:
-                packed = await in_thread(self._cipher.decrypt, stored, own, checkpoint)
+                packed = await in_thread(self._cipher.decrypt, stored, resource_id, checkpoint)
                 tree = await in_thread(unpack_tree, packed, checkpoint.path)
                 await watched.disk.run(lambda: write_tree(path, tree))
                 with contextlib.suppress(TreeTooLarge):  # the problem is reported when the file tree must be saved
-                    watched.seen = await watched.disk.run(lambda: tree_metadata(path))
+                    watched.metadata = await watched.disk.run(lambda: tree_metadata(path))
             watched.token = command.token
             watched.state = Versioned(stored.state, stored.revision) if stored.revision is not None else None
 
-    async def _read(self, own: str, checkpoint: Checkpoint) -> StoredCheckpoint:
-        end_s = self._now() + READ_TIMEOUT_S
+    async def _read(self, resource_id: str, checkpoint: Checkpoint) -> StoredCheckpoint:
+        end_s = self._now() + RESTORE_READ_TIMEOUT_S
         while True:
             try:
-                return await read_stored_checkpoint(self._store, own, checkpoint.id)
+                return await read_stored_checkpoint(self._store, resource_id, checkpoint.id)
             except StoreError:
                 if self._now() >= end_s:
                     raise
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(RETRY_INTERVAL_S)
 
     async def save_last_changes(self, spec: ResourceSpec) -> None:
-        """Save a stopped resource's checkpoints one last time. Give up after `LAST_SAVE_TIMEOUT_S`."""
+        """Save a stopped resource's checkpoints one last time. Give up after `FINAL_SAVE_TIMEOUT_S`."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(LAST_SAVE_TIMEOUT_S):
+            async with asyncio.timeout(FINAL_SAVE_TIMEOUT_S):
                 for checkpoint in spec.checkpoints:
                     await self._check_tree(spec, checkpoint, urgent=True)
 
@@ -205,14 +205,14 @@ class CheckpointTask:
                     return
                 watched.is_unsaved = True
                 seen = await watched.disk.run(lambda: tree_metadata(path))
-                if seen == watched.seen and watched.state is not None and not watched.state.record.problem:
+                if seen == watched.metadata and watched.state is not None and not watched.state.record.problem:
                     watched.is_unsaved = False
                     return
                 cluster = self._view.cluster
                 limit = (cluster.record.checkpoint_limit_kib if cluster is not None else 0) << 10
                 tree = await watched.disk.run(lambda: read_tree(path, limit))
                 if await self._save(spec, checkpoint, watched, tree, limit):
-                    watched.seen, watched.is_unsaved = seen, False
+                    watched.metadata, watched.is_unsaved = seen, False
             except TreeModifiedError:
                 return
             except StoreError as fault:
@@ -238,7 +238,7 @@ class CheckpointTask:
         wanted = CheckpointState(digest=digest, at=self._context.wall_time(), node=self._context.node)
         saved = await self._writer.save(spec.id, checkpoint.id, previous, wanted, content)
         watched.state = saved
-        watched.not_before_s = self._now() + len(content) / BYTES_PER_S
+        watched.not_before_s = self._now() + len(content) / CHECKPOINT_UPLOAD_BYTES_PER_S
         assignment = self._view.assignments.get(spec.group)
         if saved is not None and assignment is not None:
             watched.token = assignment.record.number

@@ -14,28 +14,28 @@ from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, KeyUnchanged, Put, WatchBatch, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.check_targets import CheckTargets
-from quorate.node.tasks.reports import Waker
+from quorate.node.tasks.check_targets import CheckProber
+from quorate.node.tasks.reports import StoreChangeWaiter
 from quorate.ports.store import StoreError
 
 CLEANUP_INTERVAL_S: Final = 60.0
 """The maximum pause before this node retries deleting its results of deleted checks."""
 
 
-class CheckTask:
+class NodeCheckTask:
     """Runs one asyncio task for each configured node health check, while this node is a cluster member."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._wake = Waker((keys.SPEC_CHECK, keys.MEMBER), CLEANUP_INTERVAL_S)
-        self._judges: dict[CheckEvaluator, asyncio.Event] = {}
+        self._wake = StoreChangeWaiter((keys.SPEC_CHECK, keys.MEMBER), CLEANUP_INTERVAL_S)
+        self._evaluators: dict[CheckEvaluator, asyncio.Event] = {}
         """The evaluators of the running checks, each with an event that triggers an early run."""
 
     def on_change(self, batch: WatchBatch | None) -> None:
         """Handle a store change. `batch` is None if everything may have changed."""
         self._wake.on_change(batch)
-        for judge, triggered in self._judges.items():
-            if judge.needs_recheck():
+        for evaluator, triggered in self._evaluators.items():
+            if evaluator.needs_recheck():
                 triggered.set()
 
     async def run(self) -> None:
@@ -56,16 +56,16 @@ class CheckTask:
 
     async def _repeat(self, known: Versioned[CheckSpec], incarnation: str) -> None:
         context, spec, loop = self._context, known.record, asyncio.get_running_loop()
-        judge, targets = CheckEvaluator(context.view, spec, context.node, incarnation), CheckTargets(spec)
-        triggered = self._judges[judge] = asyncio.Event()
+        evaluator, targets = CheckEvaluator(context.view, spec, context.node, incarnation), CheckProber(spec)
+        triggered = self._evaluators[evaluator] = asyncio.Event()
         logged = ""
         try:
             while True:
                 next_s = loop.time() + spec.interval_ms / 1000
-                judge.begin_attempt()
+                evaluator.begin_attempt()
                 triggered.clear()
-                judge.end_attempt(await targets.probe(), loop.time(), context.wall_time_s())
-                if (result := judge.report_to_write()) is not None:
+                evaluator.end_attempt(await targets.probe(), loop.time(), context.wall_time_s())
+                if (result := evaluator.report_to_write()) is not None:
                     if result.state != logged:
                         logged = result.state
                         log.info(f"check {logged}", check=spec.name, detail=result.problem)
@@ -74,7 +74,7 @@ class CheckTask:
                     async with asyncio.timeout_at(next_s):
                         await triggered.wait()
         finally:
-            del self._judges[judge]
+            del self._evaluators[evaluator]
 
     async def _write(self, name: str, spec: Versioned[CheckSpec] | None, result: CheckReport | None) -> None:
         """Write a check's result, or delete it if None. A failed write is repeated after the check's next run."""

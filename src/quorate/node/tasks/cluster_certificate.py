@@ -16,16 +16,16 @@ from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.records import KeyUnchanged, Put, unchanged_guard
 from quorate.model.security.cluster_certificate import CERTIFICATE_ASSOCIATED_DATA
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Waker
+from quorate.node.tasks.reports import StoreChangeWaiter
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 60.0
-SET_BY: Final = "cluster"
+CERTIFICATE_AUTHOR: Final = "cluster"
 
 
 class ClusterCertificateTask:
@@ -39,7 +39,7 @@ class ClusterCertificateTask:
         self._secret_keys = secret_keys
         self._use = use
         watched = (keys.SPEC_RESOURCE, keys.CLUSTER_CERTIFICATE, keys.KEY_ROTATION, keys.COORDINATOR)
-        self.wake = Waker(watched, CHECK_INTERVAL_S)
+        self.wake = StoreChangeWaiter(watched, CHECK_INTERVAL_S)
         self._used_revision = 0
 
     async def run(self) -> None:
@@ -67,18 +67,18 @@ class ClusterCertificateTask:
         if known.revision != self._used_revision:
             key = str(self._secret_keys.open(known.record.key, CERTIFICATE_ASSOCIATED_DATA))
             paths = self._context.file_paths
-            await in_thread(write_file, paths.cluster_key, key.encode())
-            await in_thread(write_file, paths.cluster_certificate, known.record.certificate.encode())
+            await in_thread(write_file_atomically, paths.cluster_key, key.encode())
+            await in_thread(write_file_atomically, paths.cluster_certificate, known.record.certificate.encode())
             self._used_revision = known.revision
         self._use(addresses)
 
     async def _issue(self, coordinator_revision: int) -> None:
         view, directory = self._context.view, self._context.file_paths.pki
         await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
-        from quorate.node.keys.certificate_signer import sign_for_cluster
+        from quorate.node.keys.certificate_signer import issue_cluster_certificate
 
-        certificate, key = await in_thread(sign_for_cluster, directory, subject_alt_names(view))
-        made = build_certificate_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
+        certificate, key = await in_thread(issue_cluster_certificate, directory, subject_alt_names(view))
+        made = build_certificate_record(view, certificate, key, self._secret_keys, CERTIFICATE_AUTHOR, from_site=False)
         guards = (
             KeyUnchanged(keys.COORDINATOR, coordinator_revision),
             unchanged_guard(keys.CLUSTER_CERTIFICATE, view.cluster_certificate),

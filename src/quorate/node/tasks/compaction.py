@@ -1,7 +1,7 @@
 """Keep the store small: compact old history, defragment, and report alarms (design §3).
 
-Only the coordinator compacts, and only history older than `RETENTION_S`. So a broken watch can resume from its revision
-for `RETENTION_S`. After that, the node must read the whole store again.
+Only the coordinator compacts, and only history older than `HISTORY_RETENTION_S`. So a broken watch can resume from its revision
+for `HISTORY_RETENTION_S`. After that, the node must read the whole store again.
 
 Each node defragments its own etcd member, which does not respond meanwhile. So the nodes take turns by minute, and
 etcd's leader is skipped. A full store accepts no writes, so in that case every node defragments immediately.
@@ -26,31 +26,31 @@ from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 60.0
-RETENTION_S: Final = 600.0
-WASTE_LIMIT_BYTES: Final = 64 * 1024**2
-NODES_LIMIT: Final = 64
-CLEAR_ALARM_FRACTION: Final = 0.9
+HISTORY_RETENTION_S: Final = 600.0
+DEFRAG_THRESHOLD_BYTES: Final = 64 * 1024**2
+DEFRAG_ROTATION_SLOTS: Final = 64
+NOSPACE_CLEAR_QUOTA_FRACTION: Final = 0.9
 """The NOSPACE alarm is cleared if each member's file is smaller than this fraction of the quota."""
 
 
 class RevisionHistory:
     """Decides which revisions of the store are old enough to be compacted."""
 
-    def __init__(self, keep_s: float = RETENTION_S) -> None:
+    def __init__(self, keep_s: float = HISTORY_RETENTION_S) -> None:
         self._keep_s = keep_s
-        self._seen: deque[tuple[float, int]] = deque()
+        self._samples: deque[tuple[float, int]] = deque()
         self._compacted = 0
 
     def record(self, revision: int, now: float) -> None:
         """Record that the store has reached this revision."""
-        if not self._seen or revision > self._seen[-1][1]:
-            self._seen.append((now, revision))
+        if not self._samples or revision > self._samples[-1][1]:
+            self._samples.append((now, revision))
 
     def compactable_revision(self, now: float) -> int | None:
         """Return the etcd revision that was current `keep_s` seconds ago, or None if it is already compacted."""
         found = None
-        while self._seen and now - self._seen[0][0] >= self._keep_s:
-            found = self._seen.popleft()[1]
+        while self._samples and now - self._samples[0][0] >= self._keep_s:
+            found = self._samples.popleft()[1]
         if found is None or found <= self._compacted:
             return None
         self._compacted = found
@@ -60,10 +60,10 @@ class RevisionHistory:
 def needs_defragmentation(status: StatusResponse, *, full: bool = False) -> bool:
     """Return True if more than half of a large etcd data file is unused.
 
-    If the store is full, `WASTE_LIMIT_BYTES` of unused space is enough.
+    If the store is full, `DEFRAG_THRESHOLD_BYTES` of unused space is enough.
     """
     waste = status.dbSize - status.dbSizeInUse
-    return waste > WASTE_LIMIT_BYTES and (full or 2 * waste > status.dbSize)
+    return waste > DEFRAG_THRESHOLD_BYTES and (full or 2 * waste > status.dbSize)
 
 
 def corruption_problem(name: str) -> Problem:
@@ -111,8 +111,10 @@ class CompactionTask:
         await self._check_alarms()
 
     async def _defragment(self) -> None:
-        endpoint = self._context.own_member_url()
-        if not endpoint or not (self._full or self._checks % NODES_LIMIT == self._context.node % NODES_LIMIT):
+        endpoint = self._context.local_member_url()
+        if not endpoint or not (
+            self._full or self._checks % DEFRAG_ROTATION_SLOTS == self._context.node % DEFRAG_ROTATION_SLOTS
+        ):
             return
         status = await self._etcd_client.status(endpoint)
         if needs_defragmentation(status, full=self._full) and (
@@ -156,6 +158,6 @@ class CompactionTask:
 
     async def _has_space(self) -> bool:
         for endpoint in self._etcd_client.endpoints_by_preference():
-            if (await self._etcd_client.status(endpoint)).dbSize > CLEAR_ALARM_FRACTION * self._quota_bytes:
+            if (await self._etcd_client.status(endpoint)).dbSize > NOSPACE_CLEAR_QUOTA_FRACTION * self._quota_bytes:
                 return False
         return True

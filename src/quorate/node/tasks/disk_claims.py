@@ -19,14 +19,14 @@ from quorate.model.problems import Problem, error
 from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
-from quorate.node.tasks.checkpoint_store import owner_guards
+from quorate.node.tasks.checkpoint_store import group_ownership_guards
 from quorate.ports.store import OutcomeUnknown, Store
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 from quorate.wire.program_requests import DONE, ProgramAnswer, error_response
 
 STORE_TIMEOUT_S: Final = 5.0
-RETRY_S: Final = 0.05
+RETRY_INTERVAL_S: Final = 0.05
 
 
 class DiskClaims(Value, frozen=True, kw_only=True):
@@ -46,41 +46,41 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
         if await in_thread(_is_same_device, device, quorum.path):
             return error_response(423, error("disk_of_quorum", disk=device))
     wanted = dict.fromkeys(filter(None, disks.values()), resource)
-    while (guards := owner_guards(context.view, context.node, resource)) is not None:
-        users, unchanged = await _read(context.store)
+    while (guards := group_ownership_guards(context.view, context.node, resource)) is not None:
+        users, unchanged = await _read_claims(context.store)
         if wanted == {uuid: user for uuid, user in users.items() if user == resource}:
             return DONE
         names = await _names(context.store, users, context.view.resource_name)
         others = {uuid: user for uuid, user in users.items() if user != resource and user in names}
         for device, uuid in disks.items():
             if uuid in others:
-                return error_response(423, _taken(device, names[others[uuid]]))
+                return error_response(423, _disk_in_use_error(device, names[others[uuid]]))
         record = Put(keys.DISK_CLAIMS, encode(DiskClaims(users=others | wanted)))
         try:
             if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_TIMEOUT_S)).succeeded:
                 return DONE
         except OutcomeUnknown:
             continue  # the next read shows whether the write was applied
-        await asyncio.sleep(RETRY_S)
+        await asyncio.sleep(RETRY_INTERVAL_S)
     return error_response(409, error("assignment_over"))
 
 
-async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:
+async def quorum_disk_conflicts(store: Store, device: str) -> tuple[Problem, ...]:
     """Return a problem if `device` cannot be the quorum disk because a resource uses it. Raises StoreError."""
     try:
         uuid = await DiskExecutor(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_blkid_tag(device, "UUID"))
     except (OSError, DiskNotResponding):
         return ()  # the check of the storage refuses a disk that cannot be read
-    users, _ = await _read(store)
+    users, _ = await _read_claims(store)
     name = (await _names(store, users, lambda spec: spec.name)).get(users.get(uuid, ""))
-    return (_taken(device, name),) if name else ()
+    return (_disk_in_use_error(device, name),) if name else ()
 
 
-def _taken(device: str, resource: str) -> Problem:
+def _disk_in_use_error(device: str, resource: str) -> Problem:
     return error("disk_of_resource", where="storage", disk=device, resource=resource)
 
 
-async def _read(store: Store) -> tuple[dict[str, str], Guard]:
+async def _read_claims(store: Store) -> tuple[dict[str, str], Guard]:
     key = keys.DISK_CLAIMS
     item = (await store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)).get(key)
     if item is None:

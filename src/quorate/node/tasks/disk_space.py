@@ -23,19 +23,19 @@ from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 10.0
-WARN_PERCENT: Final = 90
-CLEAR_PERCENT: Final = 88
+USAGE_WARNING_PERCENT: Final = 90
+USAGE_WARNING_CLEAR_PERCENT: Final = 88
 """The threshold below which a warning clears. The hysteresis keeps a disk at the limit from flapping."""
-ENOUGH_BYTES: Final = 5 << 30
-ENOUGH_INODES: Final = 100_000
+SUFFICIENT_FREE_BYTES: Final = 5 << 30
+SUFFICIENT_FREE_INODES: Final = 100_000
 """A file system with this many free inodes causes no inode warning, whatever percentage is used."""
-ENOUGH_DATA_BYTES: Final = 50 << 30
+SUFFICIENT_FREE_DATA_BYTES: Final = 50 << 30
 """A file system with resource data causes no space warning while this many bytes are free."""
 DISK_TIMEOUT_S: Final = 2.0
 
 
-def full_disks(
-    directories: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = ENOUGH_BYTES
+def find_nearly_full_disks(
+    directories: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = SUFFICIENT_FREE_BYTES
 ) -> tuple[NearlyFullDisk, ...]:
     """Return the nearly full file systems that contain `directories`, each named by the first such directory.
 
@@ -46,9 +46,9 @@ def full_disks(
         with contextlib.suppress(OSError):  # a node without a vote has no etcd directory
             device, disk = directory.stat().st_dev, os.statvfs(directory)
             space = _percent(disk.f_blocks - disk.f_bfree, disk.f_bavail, enough_bytes // (disk.f_frsize or 1))
-            inodes = _percent(disk.f_files - disk.f_ffree, disk.f_favail, ENOUGH_INODES)
+            inodes = _percent(disk.f_files - disk.f_ffree, disk.f_favail, SUFFICIENT_FREE_INODES)
             if device not in seen and max(space, inodes) >= (
-                CLEAR_PERCENT if str(directory) in warned else WARN_PERCENT
+                USAGE_WARNING_CLEAR_PERCENT if str(directory) in warned else USAGE_WARNING_PERCENT
             ):
                 found.append(
                     NearlyFullDisk(directory=str(directory), percent=max(space, inodes), of_inodes=inodes > space)
@@ -92,10 +92,12 @@ class DiskSpaceTask:
         """Check the disks every `CHECK_INTERVAL_S`. Never returns."""
         paths = self._context.file_paths
         while True:
-            found = await self._check((paths.state, paths.store, paths.log, paths.run), "", ENOUGH_BYTES)
+            found = await self._check_directories(
+                (paths.state, paths.store, paths.log, paths.run), "", SUFFICIENT_FREE_BYTES
+            )
             if specs := self._resources_here():
                 for directory, resource in (await in_thread(data_directories, specs, self._types())).items():
-                    found += await self._check((directory,), resource, ENOUGH_DATA_BYTES)
+                    found += await self._check_directories((directory,), resource, SUFFICIENT_FREE_DATA_BYTES)
             self.full = tuple(found)
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 
@@ -109,12 +111,16 @@ class DiskSpaceTask:
             or (spec.group in owned and resource_status(view, spec).state == "online")
         ]
 
-    async def _check(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[NearlyFullDisk]:
+    async def _check_directories(
+        self, directories: tuple[Path, ...], resource: str, enough_bytes: int
+    ) -> list[NearlyFullDisk]:
         """If a disk hangs, it blocks only one thread, and its previous result is returned."""
         before = [disk for disk in self.full if disk.resource == resource and Path(disk.directory) in directories]
         work = self._work.setdefault(directories, DiskExecutor(str(directories[0]), DISK_TIMEOUT_S))
         try:
-            found = await work.run(lambda: full_disks(directories, [disk.directory for disk in before], enough_bytes))
+            found = await work.run(
+                lambda: find_nearly_full_disks(directories, [disk.directory for disk in before], enough_bytes)
+            )
         except DiskNotResponding:
             return before
         del self._work[directories]

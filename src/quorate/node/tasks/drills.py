@@ -37,8 +37,8 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import CarryOutDrill
 
 CHECK_INTERVAL_S: Final = 0.5
-SCHEDULE_INTERVAL_S: Final = 60.0
-DRILLS_KEPT: Final = 100
+SCHEDULE_CHECK_INTERVAL_S: Final = 60.0
+MAX_DRILL_RECORDS: Final = 100
 ISOLATION_MARGIN_S: Final = 5.0
 """How much longer a node is isolated than the cluster needs to declare it down, in seconds."""
 
@@ -71,7 +71,7 @@ class DrillTask:
             return
         wall_s = self._context.wall_time_s()
         if drill is None:
-            if abs(wall_s - self._scheduled_at_s) >= SCHEDULE_INTERVAL_S:
+            if abs(wall_s - self._scheduled_at_s) >= SCHEDULE_CHECK_INTERVAL_S:
                 self._scheduled_at_s = wall_s
                 await self._schedule(wall_s)
         elif drill.state == "starting":
@@ -128,7 +128,7 @@ class DrillTask:
             writes.append(Put(own, encode(intent)))
         if known is None:  # a scheduled drill, for which nobody has sent a command
             writes.append(Put(keys.AUDIT + drill.id, encode(self._audit_record(drill))))
-        surplus = sorted(self._view.drills)[: max(0, len(self._view.drills) - DRILLS_KEPT)]
+        surplus = sorted(self._view.drills)[: max(0, len(self._view.drills) - MAX_DRILL_RECORDS)]
         writes += [Delete(keys.DRILL + old) for old in surplus if old != drill.id]
         return (await self._context.store.commit(guards, writes)).succeeded
 

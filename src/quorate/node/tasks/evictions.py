@@ -18,7 +18,7 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.3
-SWEEPS: Final = 40
+ORPHAN_MEMBER_CHECK_COUNT: Final = 40
 """How many times the coordinator rechecks for an etcd member that an evicted node added at the last moment."""
 
 
@@ -55,7 +55,7 @@ class EvictionTask:
             await self._advance(node, members)
         if self._sweeps:
             self._sweeps -= 1
-            await self._sweep(members)
+            await self._remove_orphan_members(members)
 
     async def _advance(self, node: int, members: tuple[Member, ...]) -> None:
         known = self._view.nodes.get(node)
@@ -74,10 +74,10 @@ class EvictionTask:
             case EvictionCommit(guards=guards, writes=writes, removes=removes):
                 committed = await self._store.commit(guards, writes)
                 if removes and committed.succeeded:
-                    self._sweeps = SWEEPS
+                    self._sweeps = ORPHAN_MEMBER_CHECK_COUNT
                     log.info("eviction", detail=f"{with_node_prefix(known.record.name)} was evicted")
 
-    async def _sweep(self, members: tuple[Member, ...]) -> None:
+    async def _remove_orphan_members(self, members: tuple[Member, ...]) -> None:
         listed = {known.record.peer_url for known in self._view.nodes.values()}
         evicted = {known.record.peer for known in self._view.evicted.values()} - listed - {""}
         for member in members:

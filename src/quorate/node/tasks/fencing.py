@@ -43,7 +43,7 @@ from quorate.ports.store import OutcomeUnknown, StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
-RETRY_S: Final = 30.0
+FENCE_RETRY_INTERVAL_S: Final = 30.0
 """Seconds between attempts to fence a node that is declared down, while groups wait for it to be powered off."""
 SELF_FENCE_GRACE_S: Final = 25.0
 """How long a node that still sends heartbeats may take to stop its resources before it is fenced.
@@ -65,9 +65,9 @@ class FencingTask:
         self._agents = agents
         self._secret_keys = secret_keys
         self._now = now
-        self._seen_at: dict[FenceTarget, float] = {}
+        self._target_since: dict[FenceTarget, float] = {}
         """For each node to be fenced, when this node first noticed that, in seconds since boot."""
-        self._begun: set[FenceTarget] = set()
+        self._started: set[FenceTarget] = set()
         self._unrecorded: list[tuple[int, FenceAttempt]] = []
         """Successful calls of fence agents that are not yet recorded in the fenced node's history."""
 
@@ -76,12 +76,12 @@ class FencingTask:
 
         Cancelling this task also cancels the fencing in progress.
         """
-        self._begun.clear()  # after an error of this task, all fencing begins again
+        self._started.clear()  # after an error of this task, all fencing begins again
         async with asyncio.TaskGroup() as tasks:
             while True:
-                self._begun = {target for target in self._begun if is_still_target(self._view, target)}
+                self._started = {target for target in self._started if is_still_target(self._view, target)}
                 for target in self._due():
-                    self._begun.add(target)
+                    self._started.add(target)
                     fencing = self._context.supervisor.run("fencing", partial(self.fence, target))
                     tasks.create_task(fencing, name=f"fencing of node {target.node}")
                 await self._context.stepped()
@@ -89,14 +89,14 @@ class FencingTask:
     def _due(self) -> tuple[FenceTarget, ...]:
         """Return the nodes to fence now: those whose grace period for showing that they are alive has passed."""
         now, found = self._now(), fence_targets(self._view, self._context.node, leads=self._context.leads())
-        self._seen_at = {target: self._seen_at.get(target, now) for target in found}
+        self._target_since = {target: self._target_since.get(target, now) for target in found}
         return tuple(
             target
-            for target, since in self._seen_at.items()
-            if target not in self._begun
+            for target, since in self._target_since.items()
+            if target not in self._started
             and target.node not in self._context.membership.awaited
             and now - since >= fencing_delay_s(self._view, target, self._context.timings)
-            and not self._runs_again(target)
+            and not self._has_restarted(target)
             and (now - since >= SELF_FENCE_GRACE_S or not self._is_self_fencing(target))
         )
 
@@ -104,7 +104,7 @@ class FencingTask:
         peer = (target.node, target.incarnation)
         return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())
 
-    def _runs_again(self, target: FenceTarget) -> bool:
+    def _has_restarted(self, target: FenceTarget) -> bool:
         """Return True if the node sends heartbeats with a new incarnation, as after a cluster-wide power outage."""
         return any(
             one.peer.node == target.node and one.peer.incarnation != target.incarnation and not one.silent
@@ -117,15 +117,15 @@ class FencingTask:
         while self._unrecorded:
             await self._record_attempt(*self._unrecorded.pop(0))
         if not done and not target.suspicion:
-            await asyncio.sleep(RETRY_S)
-            self._begun.discard(target)  # try again as long as a group waits for the proof
+            await asyncio.sleep(FENCE_RETRY_INTERVAL_S)
+            self._started.discard(target)  # try again as long as a group waits for the proof
         return done
 
     async def _try_levels(self, target: FenceTarget) -> bool:
         for level in fence_levels(self._view, target.node):
             if await self._try_level(target, level):
                 by = " and ".join(device.name for device in level)
-                await self._record_proof(target, by)
+                await self._record_fenced(target, by)
                 log.info("fencing", detail=f"node {node_name(self._view, target.node)} was fenced by {by}")
                 return True
             if not is_still_target(self._view, target):
@@ -192,7 +192,7 @@ class FencingTask:
             await self._record_attempt(target.node, attempt)
         return succeeded
 
-    async def _record_proof(self, target: FenceTarget, by: str) -> None:
+    async def _record_fenced(self, target: FenceTarget, by: str) -> None:
         """Record that the node is powered off. Retry until the write succeeds, because failovers may wait for it."""
         while (decided := fencing_transaction(self._view, target, by, self._context.wall_time()))[1]:
             try:

@@ -23,31 +23,31 @@ from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.group_data import GroupData, StoredValue, read_group_data
 from quorate.node.context import NodeContext
-from quorate.node.tasks.checkpoint_store import owner_guards
+from quorate.node.tasks.checkpoint_store import group_ownership_guards
 from quorate.ports.store import OutcomeUnknown
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_response, json_response
 
-KEYS_PATH: Final = "/v1/keys"
-KEY_PREFIX: Final = f"{KEYS_PATH}/"
-PREVIOUS_PREFIXES: Final = ("job-runs/", "replicas/")
+KEYS_URL_PATH: Final = "/v1/keys"
+KEY_URL_PREFIX: Final = f"{KEYS_URL_PATH}/"
+RESERVED_KEY_PREFIXES: Final = ("job-runs/", "replicas/")
 """Key prefixes that programs cannot use, because versions 1.0 and 1.1 read a resource type's state from them."""
-ATTRIBUTES_PATH: Final = "/v1/node-attributes/"
+NODE_ATTRIBUTES_URL_PREFIX: Final = "/v1/node-attributes/"
 STORE_TIMEOUT_S: Final = 5.0
-RETRY_S: Final = 0.05
-BYTES_PER_S: Final = 100_000
+RETRY_INTERVAL_S: Final = 0.05
+WRITE_RATE_LIMIT_BYTES_PER_S: Final = 100_000
 """The average write rate limit of a group. Each write is charged the total size of the group's keys."""
-MIN_WRITE_BYTES: Final = 5_000
+MIN_WRITE_COST_BYTES: Final = 5_000
 """The minimum number of bytes that a write counts against the rate limit."""
-BURST_S: Final = 10.0
+RATE_LIMIT_BURST_S: Final = 10.0
 """The burst allowance: after a pause, a group can write this many seconds' worth of bytes at once."""
 
 _Writer = Literal["program", "type", "agent"]
-_STATUS: Final = {"group_key_changed": 412, "group_key_too_large": 413, "group_keys_full": 507}
+_HTTP_STATUSES: Final = {"group_key_changed": 412, "group_key_too_large": 413, "group_keys_full": 507}
 """The HTTP status for a refused write, by the code of the problem. For all other problems: 400."""
 
 
-def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
+def membership_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
     """Return etcd transaction guards that hold while the node's membership and the resource's spec are unchanged.
 
     For writes by a node that does not own the group. Return None if the node is not up, or the resource was deleted.
@@ -67,11 +67,14 @@ class _RateLimiter(MutableState):
         """Return True, and charge the write to the rate limit, if the limit allows it now."""
         if self.due_s > now_s:
             return False
-        self.due_s = max(self.due_s, now_s - BURST_S) + max(size_bytes, MIN_WRITE_BYTES) / BYTES_PER_S
+        self.due_s = (
+            max(self.due_s, now_s - RATE_LIMIT_BURST_S)
+            + max(size_bytes, MIN_WRITE_COST_BYTES) / WRITE_RATE_LIMIT_BYTES_PER_S
+        )
         return True
 
 
-class GroupKeys:
+class GroupKeyValueHandler:
     """Handles the requests of programs, resource types and OCF agents for their key-value data in the store."""
 
     def __init__(self, context: NodeContext) -> None:
@@ -83,14 +86,14 @@ class GroupKeys:
         known = self._context.view.resources.get(resource)
         if known is None:
             return error_response(409, error("assignment_over"))
-        group, name = known.record.group, request.path.removeprefix(KEY_PREFIX)
+        group, name = known.record.group, request.path.removeprefix(KEY_URL_PREFIX)
         if request.sender == "type":
             return await self._handle_type_request(resource, request, request_id)
-        if name.startswith(PREVIOUS_PREFIXES):
+        if name.startswith(RESERVED_KEY_PREFIXES):
             return error_response(403, error("group_key_reserved", key=quote_name(name)))
         key = keys.GROUP_DATA + group
         match request.method:
-            case "GET" if request.path == KEYS_PATH:
+            case "GET" if request.path == KEYS_URL_PATH:
                 stored, prefix = (await self._read(key))[0].keys, request.query.get("prefix", "")
                 return json_response(
                     {
@@ -112,15 +115,15 @@ class GroupKeys:
                 return error_response(405, error("program_path_unknown", method=method, path=request.path))
 
     async def _handle_type_request(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        own, name = keys.RESOURCE_DATA + resource, request.path.removeprefix(KEY_PREFIX)
+        store_key, name = keys.RESOURCE_DATA + resource, request.path.removeprefix(KEY_URL_PREFIX)
         if request.method == "GET":
-            return _value_response(name, (await self._read(own))[0].keys.get(name))
+            return _value_response(name, (await self._read(store_key))[0].keys.get(name))
         value = request.body if request.method == "PUT" else None
 
         def change(data: GroupData) -> GroupData | Problem:
             return apply_key_write(data, name, value, request=request_id)
 
-        return await self._write(resource, own, change, request_id, "type")
+        return await self._write(resource, store_key, change, request_id, "type")
 
     async def handle_attribute(
         self, resource: str, request: ProgramRequest, request_id: str, *, is_standby: bool = False
@@ -136,13 +139,13 @@ class GroupKeys:
         node = find_node(view, node_name, []) if node_name else None
         number = node.node if node is not None else 0
         up = {node: known.record.incarnation for node, known in view.authority.up().items()}
-        attribute = request.path.removeprefix(ATTRIBUTES_PATH)
+        attribute = request.path.removeprefix(NODE_ATTRIBUTES_URL_PREFIX)
         if (node_name and node is None) or (lifetime == "reboot" and number not in up):
             return error_response(404, error("node_attribute_unknown", attribute=quote_name(attribute)))
         incarnation = up[number] if lifetime == "reboot" else ""
-        place, key = keys.GROUP_DATA + view.resources[resource].record.group, f"{number}/{lifetime}/{attribute}"
+        store_key, key = keys.GROUP_DATA + view.resources[resource].record.group, f"{number}/{lifetime}/{attribute}"
         if request.method == "GET":
-            known = (await self._read(place))[0].attributes.get(key)
+            known = (await self._read(store_key))[0].attributes.get(key)
             if known is None or known.incarnation != incarnation:
                 return error_response(404, error("node_attribute_unknown", attribute=quote_name(attribute)))
             return ProgramAnswer(body=known.value.encode())
@@ -156,7 +159,12 @@ class GroupKeys:
             )
 
         return await self._write(
-            resource, place, change, request_id, "agent", member_guards if is_standby else owner_guards
+            resource,
+            store_key,
+            change,
+            request_id,
+            "agent",
+            membership_guards if is_standby else group_ownership_guards,
         )
 
     async def _read(self, key: str) -> tuple[GroupData, int | None]:
@@ -171,7 +179,7 @@ class GroupKeys:
         change: Callable[[GroupData], GroupData | Problem],
         request_id: str,
         writer: _Writer,
-        guards_of: Callable[[ClusterView, int, str], tuple[Guard, ...] | None] = owner_guards,
+        guards_of: Callable[[ClusterView, int, str], tuple[Guard, ...] | None] = group_ownership_guards,
     ) -> ProgramAnswer:
         while True:
             guards = guards_of(self._context.view, self._context.node, resource)
@@ -180,7 +188,7 @@ class GroupKeys:
             data, revision = await self._read(key)
             written = change(data)
             if isinstance(written, Problem):
-                return error_response(_STATUS.get(written.code, 400), written)
+                return error_response(_HTTP_STATUSES.get(written.code, 400), written)
             if written is data:  # the same request was already applied
                 return ProgramAnswer(status=204, version=str(data.writes[request_id]))
             record = encode(written)
@@ -196,7 +204,7 @@ class GroupKeys:
                 continue  # the next read shows whether the write was applied
             if done.succeeded:
                 return ProgramAnswer(status=204, version=str(written.version))
-            await asyncio.sleep(RETRY_S)  # another program has written, or this node's cache lags
+            await asyncio.sleep(RETRY_INTERVAL_S)  # another program has written, or this node's cache lags
 
 
 def _value_response(name: str, entry: StoredValue | None) -> ProgramAnswer:

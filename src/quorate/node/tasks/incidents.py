@@ -26,10 +26,10 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 
-INCIDENTS_KEPT: Final = 100
-PLANNED_MOVES_KEPT: Final = 100
-TICK_S: Final = 1.0
-RETRY_S: Final = 5.0
+MAX_INCIDENT_RECORDS: Final = 100
+MAX_PLANNED_MOVE_RECORDS: Final = 100
+POLL_INTERVAL_S: Final = 1.0
+RETRY_INTERVAL_S: Final = 5.0
 
 V = TypeVar("V", bound=Value)
 
@@ -60,10 +60,10 @@ class IncidentTask:
             await self._has_work.wait()
             try:
                 await self.write()
-                pause_s = TICK_S
+                pause_s = POLL_INTERVAL_S
             except StoreError as problem:
                 log.retry("incident", detail=f"an incident or move is not recorded yet: {problem}")
-                pause_s = RETRY_S
+                pause_s = RETRY_INTERVAL_S
             if self._is_busy():
                 await asyncio.sleep(pause_s)
                 self._update(())
@@ -105,8 +105,8 @@ class IncidentTask:
 
     def _surplus_incidents(self) -> list[str]:
         known = sorted(self._view.incidents, key=incident_sort_key)
-        return [keys.INCIDENT + incident for incident in known[: max(0, len(known) + 1 - INCIDENTS_KEPT)]]
+        return [keys.INCIDENT + incident for incident in known[: max(0, len(known) + 1 - MAX_INCIDENT_RECORDS)]]
 
     def _surplus_moves(self) -> list[str]:
         known = sorted(self._view.planned_moves)
-        return [f"{keys.PLANNED_MOVES}{old}" for old in known[: max(0, len(known) + 1 - PLANNED_MOVES_KEPT)]]
+        return [f"{keys.PLANNED_MOVES}{old}" for old in known[: max(0, len(known) + 1 - MAX_PLANNED_MOVE_RECORDS)]]

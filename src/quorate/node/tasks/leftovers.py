@@ -14,16 +14,16 @@ from quorate.core.failover.leftovers import resources_to_probe
 from quorate.files.start_markers import resources_with_start_marker
 from quorate.model import keys
 from quorate.node.context import NodeContext
-from quorate.node.tasks.reports import Waker
+from quorate.node.tasks.reports import StoreChangeWaiter
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
-CHECK_INTERVAL_S: Final = 30.0
+REPROBE_INTERVAL_S: Final = 30.0
 """Seconds until a resource that was found active is probed again."""
-RETRY_S: Final = 1.0
+RETRY_INTERVAL_S: Final = 1.0
 
 
-class LeftoverTask:
+class StrayResourceProbeTask:
     """Probes OCF agents for resources that should not be active on this node, and lists them in `found`.
 
     `on_change` is called when `found` changes. `search(resource, may_stop)` runs a probe, or returns None if it cannot.
@@ -36,7 +36,7 @@ class LeftoverTask:
         self._probe = search
         self._on_change = on_change
         watched = (keys.SPEC_RESOURCE, keys.ASSIGNMENT, keys.MEMBER, keys.INTENT_GROUP, keys.INTENT_NODE)
-        self.wake = Waker((*watched, keys.INTENT_CLUSTER), CHECK_INTERVAL_S)
+        self.wake = StoreChangeWaiter((*watched, keys.INTENT_CLUSTER), REPROBE_INTERVAL_S)
         self.found: dict[str, str] = {}
         """A description of each resource that is unexpectedly active on this node, by resource ID."""
         self._probed_at: dict[tuple[str, str, bool], float] = {}
@@ -48,7 +48,7 @@ class LeftoverTask:
             await self.wake.wait()
             if self._context.is_up() and not await self._search():
                 self.wake.trigger()
-            await asyncio.sleep(RETRY_S)  # hundreds of groups can move at once, and a takeover comes first
+            await asyncio.sleep(RETRY_INTERVAL_S)  # hundreds of groups can move at once, and a takeover comes first
 
     async def _search(self) -> bool:
         """Run the OCF probes that are due. Return False if one could not run and must be retried."""
@@ -61,7 +61,7 @@ class LeftoverTask:
         for resource, may_stop in (due := wanted()).items():
             key = (context.membership.incarnation, resource, may_stop)
             probed_s = self._probed_at.get(key)
-            if probed_s is not None and (resource not in self.found or boot_time_s() < probed_s + CHECK_INTERVAL_S):
+            if probed_s is not None and (resource not in self.found or boot_time_s() < probed_s + REPROBE_INTERVAL_S):
                 continue
             if wanted().get(resource) != may_stop:  # the cluster has changed while another agent was probed
                 continue

@@ -28,10 +28,10 @@ from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, Severity, error
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.alerts import TICK_S, build_message, cluster_name, deliver
+from quorate.node.tasks.alerts import POLL_INTERVAL_S, build_alert_message, cluster_name, deliver_alert
 from quorate.node.tasks.store_snapshot import read_store_snapshot
 from quorate.ports.alerts import AlertSender
 from quorate.runtime.clock import boot_time_s
@@ -77,7 +77,7 @@ class LocalAlertTask:
         await self.load()
         async with asyncio.TaskGroup() as deliveries:
             while True:
-                await asyncio.sleep(TICK_S)
+                await asyncio.sleep(POLL_INTERVAL_S)
                 self.step(boot_time_s(), deliveries)
                 await self.sync_files()
 
@@ -89,7 +89,7 @@ class LocalAlertTask:
         may_send = now_s - self._started_s >= BOOT_ALERT_DELAY_S and (
             context.leads() or is_alert_sender(context.node, context.heard(), context.view.stalled_daemons)
         )
-        if trouble := self._trouble():
+        if trouble := self._alerting_failure():
             self._state = self._state.on_problem(now_s, partial(self._alert, trouble, now_s), may_send=may_send)
         else:
             self._state = self._state.on_healthy(now_s, wall_s)
@@ -103,7 +103,7 @@ class LocalAlertTask:
             if due is not None and receiver.name not in self._sending:
                 self._sending[receiver.name] = deliveries.create_task(self._send(receiver, *due))
 
-    def _trouble(self) -> str:
+    def _alerting_failure(self) -> str:
         """Describe why cluster alerts do not work, as a phrase to follow the node's name. Return "" if they work."""
         if not self._context.cache_updated_at or self._context.cache_age_s() >= CACHE_STALE_AFTER_S:
             return "has had no response from the cluster database"
@@ -112,7 +112,7 @@ class LocalAlertTask:
         return "" if has_coordinator(self._context.report) else "has had no coordinator"
 
     def _alert(self, trouble: str, now_s: float, age_s: float) -> Alert:
-        context, wall_s, name = self._context, self._context.wall_time_s(), self._context.own_spec().name
+        context, wall_s, name = self._context, self._context.wall_time_s(), self._context.local_spec().name
         cause = None
         with context.supervisor.catch_errors(
             "causes of an alert"
@@ -137,8 +137,8 @@ class LocalAlertTask:
         return replace(made, consequences=tuple(details))
 
     async def _send(self, receiver: AlertReceiver, alert: Alert, phase: NotificationPhase) -> None:
-        message = build_message(cluster_name(self._context), alert, phase)
-        why = await deliver(self._sender, Keyring(lambda: self._keys), receiver, message)
+        message = build_alert_message(cluster_name(self._context), alert, phase)
+        why = await deliver_alert(self._sender, Keyring(lambda: self._keys), receiver, message)
         wall_s = self._context.wall_time_s()
         alerts = (
             with_delivery_result(one, receiver.name, phase, wall_s, why) if one.id == alert.id else one
@@ -166,7 +166,7 @@ class LocalAlertTask:
         """Save the local alerts to disk, and preload the receivers and secret keys. The next call retries failures."""
         with contextlib.suppress(*_FILE_ERRORS):
             if (state := self._state) != self._in_run:
-                await self._run.run(partial(write_file, self._paths.local_alerts, encode(state)))
+                await self._run.run(partial(write_file_atomically, self._paths.local_alerts, encode(state)))
                 self._in_run = state
         with contextlib.suppress(*_FILE_ERRORS):
             if self._snapshot_receivers is None and self._state.alerts and not self._context.cache_updated_at:
@@ -176,7 +176,7 @@ class LocalAlertTask:
                 self._keys, self._keys_read_for = await self._disk.run(self._paths.secret_keys.read_bytes), receivers
         with contextlib.suppress(*_FILE_ERRORS):
             if (state := LocalAlertState(alerts=self._state.alerts)) != self._on_disk:
-                await self._disk.run(partial(write_file, self._paths.local_alerts_on_disk, encode(state)))
+                await self._disk.run(partial(write_file_atomically, self._paths.local_alerts_on_disk, encode(state)))
                 self._on_disk = state
 
     def _read_snapshot(self) -> None:

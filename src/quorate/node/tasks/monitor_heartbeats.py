@@ -15,13 +15,13 @@ from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.alerts import TICK_S, cluster_name, deliver
+from quorate.node.tasks.alerts import POLL_INTERVAL_S, cluster_name, deliver_alert
 from quorate.ports.alerts import AlertMessage, AlertSender
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import StoreError
 
-RETRY_S: Final = 10.0
-WRITE_TIMEOUT_S: Final = 5.0
+RETRY_INTERVAL_S: Final = 10.0
+STORE_WRITE_TIMEOUT_S: Final = 5.0
 
 
 class MonitorHeartbeatTask(LocalValue):
@@ -42,23 +42,25 @@ class MonitorHeartbeatTask(LocalValue):
                     running.pop(gone).cancel()
                 for new in wanted.keys() - running.keys():
                     running[new] = tasks.create_task(self._repeat(wanted[new]))
-                await asyncio.sleep(TICK_S)
+                await asyncio.sleep(POLL_INTERVAL_S)
 
     async def _repeat(self, monitor: AlertReceiver) -> None:
         now_s = asyncio.get_running_loop().time
         while True:
             began_s = now_s()
             await self.context.defer_to_leases()
-            is_sent = await self._write() and not await deliver(self.sender, self.secret_keys, monitor, self._message())
-            await asyncio.sleep(began_s + (monitor.alive_every_s if is_sent else RETRY_S) - now_s())
+            is_sent = await self._probe_store_write() and not await deliver_alert(
+                self.sender, self.secret_keys, monitor, self._message()
+            )
+            await asyncio.sleep(began_s + (monitor.alive_every_s if is_sent else RETRY_INTERVAL_S) - now_s())
 
-    async def _write(self) -> bool:
+    async def _probe_store_write(self) -> bool:
         coordinator = self.context.view.authority.coordinator
         if coordinator is None or not self.context.leads():
             return False
         guards, writes = [KeyUnchanged(keys.COORDINATOR, coordinator.revision)], [Put(keys.MONITOR_HEARTBEAT, b"{}")]
         try:
-            return (await self.context.store.commit(guards, writes, timeout_s=WRITE_TIMEOUT_S)).succeeded
+            return (await self.context.store.commit(guards, writes, timeout_s=STORE_WRITE_TIMEOUT_S)).succeeded
         except StoreError as problem:
             log.retry("alert", detail=f"monitors get no heartbeat: {problem}")
             return False

@@ -33,7 +33,7 @@ DEBOUNCE_S: Final = 0.05
 """The debounce delay after a change of an interface.
 
 An interface that goes down loses its addresses, and the kernel reports each one separately."""
-RETRY_S: Final = 1.0
+RETRY_INTERVAL_S: Final = 1.0
 """Seconds until a failed or conflicting write is retried."""
 CHECK_INTERVAL_S: Final = 30.0
 """Seconds between checks of the interfaces if the kernel reports no change.
@@ -53,7 +53,7 @@ class NetworkTask:
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._wake = asyncio.Event()
-        self._own_addresses = frozenset[tuple[int, str]]()
+        self._local_addresses = frozenset[tuple[int, str]]()
         """The pairs of interface index and address, as last read."""
 
     def on_change(self, batch: WatchBatch | None) -> None:
@@ -84,7 +84,7 @@ class NetworkTask:
                     settled = False
                 if not settled:
                     self._wake.set()
-                    await asyncio.sleep(RETRY_S)
+                    await asyncio.sleep(RETRY_INTERVAL_S)
         finally:
             if netlink is not None:
                 loop.remove_reader(netlink.fileno())
@@ -92,17 +92,20 @@ class NetworkTask:
 
     def _interfaces_changed(self, change: NetworkChange) -> None:
         """Reread all interfaces after a change, unless only a known address's lifetime was renewed."""
-        if not isinstance(change, AddressAdded) or (change.interface_index, change.address) not in self._own_addresses:
+        if (
+            not isinstance(change, AddressAdded)
+            or (change.interface_index, change.address) not in self._local_addresses
+        ):
             self._wake.set()
 
     async def _write(self) -> bool:
         """Write changed interfaces and networks to the store. Return False if the write must be retried."""
         context, view = self._context, self._context.view
-        guards, found = self._own_guards(), list_links_and_addresses()
+        guards, found = self._membership_guards(), list_links_and_addresses()
         if not guards or view.cluster is None:
             return True  # a change of the missing record starts the next check
         if found is not None:  # otherwise the kernel does not report the interfaces
-            self._own_addresses = frozenset((one.interface_index, one.address) for one in found[1])
+            self._local_addresses = frozenset((one.interface_index, one.address) for one in found[1])
             key, known = keys.node_status_key(context.node, "adapters"), view.adapters.get(context.node)
             reported = reportable_adapters(view, _interfaces(*found))
             changed_at_s = known.record.other_machine_at_s if known is not None else 0.0
@@ -120,7 +123,7 @@ class NetworkTask:
                     return False
         return await self._record(discover_networks(view)) if context.leads() else True
 
-    def _own_guards(self) -> tuple[Guard, ...]:
+    def _membership_guards(self) -> tuple[Guard, ...]:
         """Return the guards that this node is up or requesting admission; empty if it is neither.
 
         A joining node reports its addresses too: a machine that was stopped may have new ones, without which no

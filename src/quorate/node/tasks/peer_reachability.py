@@ -18,11 +18,11 @@ from quorate.node.context import NodeContext
 from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 1.0
-CHECK_MEMBERS_EVERY: Final = 5
-MAX_CHECK_EVERY: Final = 30
+MIN_CHECKS_PER_ETCD_PROBE: Final = 5
+MAX_CHECKS_PER_ETCD_PROBE: Final = 30
 """The maximum number of check rounds between probes of responsive etcd members. Larger clusters probe less often."""
-MAX_MISSES: Final = 3
-STATUS_DELAY_S: Final = 1.0
+MAX_MISSED_ETCD_PROBES: Final = 3
+STATUS_REPORT_DELAY_S: Final = 1.0
 """The maximum seconds that a node needs to report to the store whose heartbeats it receives."""
 
 
@@ -44,7 +44,7 @@ class PeerReachabilityTask:
         self._context = context
         self._view = context.view
         self._etcd_client = context.etcd_client
-        self._silence = BlockedPairTimers()
+        self._blocked_pair_timers = BlockedPairTimers()
         self._checks = 0
         self._missed: dict[int, int] = {}
         """For each voter that is up, how many consecutive requests its etcd member has missed."""
@@ -52,7 +52,9 @@ class PeerReachabilityTask:
     def problems(self) -> tuple[Problem, ...]:
         """Return a problem for each voter that is up, but whose etcd member this node cannot reach."""
         return tuple(
-            _unreachable_problem(self._view, node) for node, count in self._missed.items() if count >= MAX_MISSES
+            _unreachable_problem(self._view, node)
+            for node, count in self._missed.items()
+            if count >= MAX_MISSED_ETCD_PROBES
         )
 
     async def run(self) -> None:
@@ -65,14 +67,14 @@ class PeerReachabilityTask:
         """Check once for blocked heartbeats and unreachable etcd members, and put the results in the cache."""
         view, timings = self._view, self._context.timings
         last_turn_s = path_report_delay_s(view, max(view.nodes, default=0), timings)
-        view.blocked_pairs = self._silence.update(
-            view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_DELAY_S
+        view.blocked_pairs = self._blocked_pair_timers.update(
+            view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_REPORT_DELAY_S
         )
         nodes = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())
         results = await asyncio.gather(*(self._serves(node) for node in nodes))
         view.unadmitted_members = frozenset(node for node, serves in zip(nodes, results, strict=True) if serves)
         self._checks += 1
-        every = max(CHECK_MEMBERS_EVERY, 0 if self._missed else min(len(view.nodes), MAX_CHECK_EVERY))
+        every = max(MIN_CHECKS_PER_ETCD_PROBE, 0 if self._missed else min(len(view.nodes), MAX_CHECKS_PER_ETCD_PROBE))
         if self._checks % every == 0:
             await self._context.defer_to_leases()
             await self._check_members()

@@ -12,13 +12,13 @@ from typing import Final
 
 from quorate.model import keys
 from quorate.model.base import CorruptData, Value, decode, encode
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
 
 SAVE_INTERVAL_S: Final = 0.3
-READ_TIMEOUT_S: Final = 1.0
+STORE_READ_TIMEOUT_S: Final = 1.0
 
 
 class ReadPosition(Value, frozen=True, kw_only=True):
@@ -64,7 +64,7 @@ class ReadPositionTask:
             if reached != written:
                 written = reached
                 try:
-                    await in_thread(write_file, self._path, encode(reached))
+                    await in_thread(write_file_atomically, self._path, encode(reached))
                 except OSError as problem:  # a full disk must not crash the daemon
                     log.warning("store", detail=f"{self._path} cannot be written: {problem}")
 
@@ -72,7 +72,7 @@ class ReadPositionTask:
         """Return True if the store lacks changes that this node has read. Raises StoreError."""
         if self._previous is None:
             return False
-        now = await self._store.read(keys=[keys.CLUSTER_FORMATION], timeout_s=READ_TIMEOUT_S)
+        now = await self._store.read(keys=[keys.CLUSTER_FORMATION], timeout_s=STORE_READ_TIMEOUT_S)
         formed = now.get(keys.CLUSTER_FORMATION)
         at = now.position
         return formed is not None and not self._previous.is_contained_in(

@@ -15,7 +15,7 @@ from quorate.node.context import NodeContext
 V = TypeVar("V", bound=Value)
 
 
-class Waker:
+class StoreChangeWaiter:
     """Wakes a task when a store key with one of the watched prefixes changes, and at least once per interval."""
 
     def __init__(self, watched_keys: tuple[str, ...], interval_s: float) -> None:

@@ -22,8 +22,8 @@ from quorate.ports.store import StoreError
 
 START_DELAY_S: Final = 120.0
 CHECK_INTERVAL_S: Final = 3600.0
-READ_TIMEOUT_S: Final = 15.0
-BATCH_SIZE: Final = 400
+STORE_READ_TIMEOUT_S: Final = 15.0
+DELETE_BATCH_SIZE: Final = 400
 """How many audit records are deleted in one transaction. Each audit record needs two deletions."""
 
 
@@ -52,7 +52,7 @@ class RetentionTask:
         if known is None or coordinator is None or not self._context.leads():
             return
         guard, cluster = KeyUnchanged(keys.COORDINATOR, coordinator.revision), known.record
-        snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=READ_TIMEOUT_S)
+        snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=STORE_READ_TIMEOUT_S)
         deletable = records_to_delete(
             (
                 HistoryRef(item.key.removeprefix(keys.AUDIT), item.mod_revision)
@@ -63,8 +63,8 @@ class RetentionTask:
             keep_days=cluster.history_keep_days,
             keep_number=cluster.history_keep_number,
         )
-        for first in range(0, len(deletable), BATCH_SIZE):
-            part = deletable[first : first + BATCH_SIZE]
+        for first in range(0, len(deletable), DELETE_BATCH_SIZE):
+            part = deletable[first : first + DELETE_BATCH_SIZE]
             writes: list[Write] = [
                 Delete(prefix + entry.id) for entry in part for prefix in (keys.AUDIT, keys.CHANGE_VALUES)
             ]
@@ -77,8 +77,8 @@ class RetentionTask:
             keep_days=cluster.token_keep_days,
             keep_number=cluster.token_keep_number,
         )
-        for first in range(0, len(spent), BATCH_SIZE):
-            await self._store.commit([guard], [Delete(key) for key in spent[first : first + BATCH_SIZE]])
+        for first in range(0, len(spent), DELETE_BATCH_SIZE):
+            await self._store.commit([guard], [Delete(key) for key in spent[first : first + DELETE_BATCH_SIZE]])
         if deletable or spent:
             log.info(
                 "history", detail=f"deleted: old history ({len(deletable)}), used or expired tokens ({len(spent)})"

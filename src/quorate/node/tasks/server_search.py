@@ -15,7 +15,7 @@ USER_CACHE_TTL_S: Final = 60.0
 """How long user IDs are cached, because each lookup can query an LDAP server."""
 
 
-class ServerSearch:
+class UnmanagedServerFinder:
     """Finds servers of one resource type that the cluster did not start. `sentinel` is the local sentinel's PID."""
 
     def __init__(self, kind: str, sentinel: int, timeout_s: float) -> None:

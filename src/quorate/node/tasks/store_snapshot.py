@@ -31,13 +31,13 @@ from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.wire.backup_archive import read_archive
 
 START_DELAY_S: Final = 5.0
-MIN_PAUSE_S: Final = 2.0
+MIN_SNAPSHOT_INTERVAL_S: Final = 2.0
 """The minimum interval between snapshots. After a power loss, the snapshot may lack the last changes."""
-MAX_PAUSE_S: Final = 30.0
-MAX_TIME_SHARE: Final = 0.02
+MAX_SNAPSHOT_INTERVAL_S: Final = 30.0
+MAX_DUTY_CYCLE: Final = 0.02
 """The maximum fraction of its time that a node spends on snapshots."""
 DISK_TIMEOUT_S: Final = 30.0
-READ_TIMEOUT_S: Final = 10.0
+STORE_READ_TIMEOUT_S: Final = 10.0
 
 
 class StoreSnapshotTask:
@@ -69,16 +69,18 @@ class StoreSnapshotTask:
             began_s = boot_time_s()
             with contextlib.suppress(StoreError):  # reported elsewhere; the previous snapshot stays
                 await self.check()
-            await asyncio.sleep(min(max((boot_time_s() - began_s) / MAX_TIME_SHARE, MIN_PAUSE_S), MAX_PAUSE_S))
+            await asyncio.sleep(
+                min(max((boot_time_s() - began_s) / MAX_DUTY_CYCLE, MIN_SNAPSHOT_INTERVAL_S), MAX_SNAPSHOT_INTERVAL_S)
+            )
 
     async def check(self) -> None:
         """Write a snapshot if the store has changed since the last one. Raises StoreError."""
-        await self._check_archived()
+        await self._clear_acknowledged_rollback()
         if self._view.cluster is None or self._view.position.revision <= self._saved_revision:
             return
-        snapshot = await self._store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=READ_TIMEOUT_S)
+        snapshot = await self._store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=STORE_READ_TIMEOUT_S)
         archive = await self._pack(snapshot)
-        await self._compare(snapshot)
+        await self._detect_rollback(snapshot)
         try:
             await self._disk.run(lambda: write_backup(self._path, archive.manifest, archive.archive))
         except (Refused, DiskNotResponding, OSError) as problem:
@@ -97,10 +99,10 @@ class StoreSnapshotTask:
             return False
         if previous is None:
             return False
-        now = await self._store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=READ_TIMEOUT_S)
-        return lacks_changes(now, self._cluster_id, previous)
+        now = await self._store.read(prefixes=keys.CACHED_PREFIXES, timeout_s=STORE_READ_TIMEOUT_S)
+        return is_store_rolled_back(now, self._cluster_id, previous)
 
-    async def _compare(self, now: StoreSnapshot) -> None:
+    async def _detect_rollback(self, now: StoreSnapshot) -> None:
         if self._compared:
             return
         try:
@@ -121,7 +123,7 @@ class StoreSnapshotTask:
             )
             log.warning("copy", detail=self.rollback_problem.what)
 
-    async def _check_archived(self) -> None:
+    async def _clear_acknowledged_rollback(self) -> None:
         if self._archived is not None:
             with contextlib.suppress(DiskNotResponding, OSError):
                 if not await self._disk.run(self._archived[0].exists):
@@ -131,7 +133,7 @@ class StoreSnapshotTask:
 def _archive_newer_snapshot(path: Path, now: StoreSnapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
     """Archive the snapshot at `path` if the store was rolled back. Return the newest archived snapshot, if any."""
     previous = read_store_snapshot(path)
-    if previous is not None and lacks_changes(now, cluster_id, previous):
+    if previous is not None and is_store_rolled_back(now, cluster_id, previous):
         path.rename(path.with_name(_archive_name(path, f"{previous.manifest.generation}.{previous.manifest.revision}")))
     kept = [
         (one, found.manifest)
@@ -149,7 +151,7 @@ def read_store_snapshot(path: Path) -> Backup | None:
     return None
 
 
-def lacks_changes(now: StoreSnapshot, cluster_id: str, previous: Backup) -> bool:
+def is_store_rolled_back(now: StoreSnapshot, cluster_id: str, previous: Backup) -> bool:
     """Return True if the store lacks changes that an earlier snapshot has.
 
     A key last written before the snapshot must have the same value in both. Otherwise the cluster was started from

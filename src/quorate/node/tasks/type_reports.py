@@ -20,7 +20,7 @@ from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Waker, write_status
+from quorate.node.tasks.reports import StoreChangeWaiter, write_status
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
@@ -41,7 +41,7 @@ class TypeReportTask:
         self._context = context
         self._found = found
         self._types = types
-        self.wake = Waker((keys.SPEC_RESOURCE, keys.SPEC_RESOURCE_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
+        self.wake = StoreChangeWaiter((keys.SPEC_RESOURCE, keys.SPEC_RESOURCE_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
 
     async def run(self) -> None:
         """Check the types of all resources periodically. Never returns."""
@@ -64,7 +64,7 @@ class TypeReportTask:
                 continue  # the admission of this node wakes this task again
             used = {known.record.type for known in view.stored_resources.values()}
             removed = type_report(view, self._context.node).received.keys() - used - registered.keys()
-            report = await in_thread(self._examine, sorted(used | registered.keys()), removed)
+            report = await in_thread(self._inspect_types, sorted(used | registered.keys()), removed)
             received = {name: record.version for name, record in registered.items()}
             try:
                 await self._report(
@@ -73,7 +73,7 @@ class TypeReportTask:
             except StoreError as problem:
                 log.warning("resource types", detail=f"the report about resource types waits: {problem}")
 
-    def _examine(self, used: list[str], removed: Collection[str]) -> ResourceTypesStatus:
+    def _inspect_types(self, used: list[str], removed: Collection[str]) -> ResourceTypesStatus:
         """Load the resource types named in `used`, and report their versions and errors. This can take seconds."""
         types, unusable, versions = self._types(), dict[str, str](), dict[str, str]()
         for name in removed:
@@ -94,11 +94,11 @@ class TypeReportTask:
 
 
 def write_type_files(
-    directory: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]
+    directory: Path, registered: Mapping[str, RegisteredType], preserved: Collection[str]
 ) -> dict[str, str]:
     """Write the source file of each registered resource type to `directory`, and delete obsolete ones.
 
-    The types in `kept` are not deleted. Return an error text for each type whose file cannot be written.
+    The types in `preserved` are not deleted. Return an error text for each type whose file cannot be written.
     """
     not_stored: dict[str, str] = {}
     for name, record in registered.items():
@@ -107,7 +107,7 @@ def write_type_files(
         except OSError as problem:
             not_stored[name] = f"its file cannot be written in {directory}: {problem.strerror or problem}"
     for file in directory.glob("*.py"):
-        if file.stem not in registered and file.stem not in kept:
+        if file.stem not in registered and file.stem not in preserved:
             try:
                 file.unlink()
             except OSError as problem:

@@ -20,14 +20,14 @@ from quorate.model.resources.units import UnitsStatus, UnitState, is_essential_u
 from quorate.model.resources.workload import is_desired_online
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Waker, write_status
+from quorate.node.tasks.reports import StoreChangeWaiter, write_status
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 30.0
 """Seconds between checks while the store does not change. A unit may be installed or started meanwhile."""
-RETRY_S: Final = 1.0
-STOP_WAIT_S: Final = 2.0
+RETRY_INTERVAL_S: Final = 1.0
+UNIT_STOP_WAIT_S: Final = 2.0
 """How long to wait for a unit to stop. A slower one counts as running until a later check, so that it does not delay
 the other units."""
 
@@ -37,7 +37,9 @@ class UnitControlTask:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self.wake = Waker((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.ASSIGNMENT, keys.MEMBER), CHECK_INTERVAL_S)
+        self.wake = StoreChangeWaiter(
+            (keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.ASSIGNMENT, keys.MEMBER), CHECK_INTERVAL_S
+        )
         self._has_systemd = context.file_paths.owns_machine and systemd.is_booted_with_systemd()
         """False if systemd is not running, or if this node shares its machine with other nodes, as in a test lab."""
         self._must_reload = False
@@ -57,7 +59,7 @@ class UnitControlTask:
                 settled = False
             if not settled:
                 self.wake.trigger()
-                await asyncio.sleep(RETRY_S)
+                await asyncio.sleep(RETRY_INTERVAL_S)
 
     async def _take_control(self) -> UnitsStatus:
         context = self._context
@@ -79,7 +81,7 @@ class UnitControlTask:
         running = {
             unit: form
             for unit, form in forms.items()
-            if form.members and await _runs_outside(unit, form, runs=found[unit][0].runs)
+            if form.members and await _is_running_unmanaged(unit, form, runs=found[unit][0].runs)
         }
         to_stop = [unit for unit in running if self._runs_elsewhere(wanted[unit])]
         stopped = await asyncio.gather(*(self._stop(unit, running[unit]) for unit in to_stop))
@@ -97,7 +99,7 @@ class UnitControlTask:
         if is_first_attempt:
             log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")
         try:
-            await systemd.stop_units(*form.members, timeout_s=STOP_WAIT_S)
+            await systemd.stop_units(*form.members, timeout_s=UNIT_STOP_WAIT_S)
         except SystemdFailed as problem:
             if is_first_attempt:
                 log.warning("unit control", detail=f"{unit} has not stopped yet: {problem}")
@@ -121,7 +123,7 @@ class UnitControlTask:
         return await write_status(context, "units", known, status)
 
 
-async def _runs_outside(unit: str, form: UnitAnalysis, *, runs: bool) -> bool:
+async def _is_running_unmanaged(unit: str, form: UnitAnalysis, *, runs: bool) -> bool:
     if permission_path(unit).exists():
         return False
     return runs or bool([one for one in form.members if one != unit and (await systemd.unit_status(one)).runs])

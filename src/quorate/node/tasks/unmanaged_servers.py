@@ -26,11 +26,11 @@ from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import Problem
 from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE, UnmanagedServer, UnmanagedServersStatus
 from quorate.model.resources.workload import ResourceSpec, should_be_online
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Waker, write_status
-from quorate.node.tasks.server_search import ServerSearch
+from quorate.node.tasks.reports import StoreChangeWaiter, write_status
+from quorate.node.tasks.server_search import UnmanagedServerFinder
 from quorate.ports.store import StoreError
 from quorate.resources.postgresql.config.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
@@ -41,14 +41,14 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import LeaseReader
 
 CHECK_INTERVAL_S: Final = 1.0
-IDLE_INTERVAL_S: Final = 60.0
-PAUSE_S: Final = 0.1
+IDLE_POLL_INTERVAL_S: Final = 60.0
+MIN_SEARCH_INTERVAL_S: Final = 0.1
 """The minimum interval between searches. Only a server found twice in a row counts, unlike a brief `postgres -V`."""
-GRACE_S: Final = 3.0
+STOP_GRACE_PERIOD_S: Final = 3.0
 """Seconds before SIGKILL. Shorter than a resource's start waits for the server to exit before the group fails over."""
-RECHECK_S: Final = 10.0
+POST_MAINTENANCE_GRACE_S: Final = 10.0
 """Seconds after maintenance in which a group's owner can report that its virtual machine was migrated manually."""
-REPORT_STOPPED_S: Final = 600.0
+STOPPED_REPORT_TTL_S: Final = 600.0
 SEARCH_TIMEOUT_S: Final = 5.0
 """The timeout of a search. A hung search delays those for other types once, by this time."""
 JOIN_TIMEOUT_S: Final = 20.0
@@ -66,7 +66,7 @@ class WatchedServer(Value, frozen=True, kw_only=True):
     data: str = ""
     """The identity of the database. Empty before the cluster has adopted or created one."""
 
-    def has_data_of(self, found: FoundServer) -> bool:
+    def matches_database(self, found: FoundServer) -> bool:
         """Return False if the running server `found` has a database other than the one that this resource manages."""
         return found.data is None or found.data == self.data != ""
 
@@ -79,11 +79,11 @@ class UnmanagedServerTask:
 
     def __init__(self, context: NodeContext, sentinel: int, search_timeout_s: float = SEARCH_TIMEOUT_S) -> None:
         self._context = context
-        self.wake = Waker((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
+        self.wake = StoreChangeWaiter((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_POLL_INTERVAL_S)
         self.report = UnmanagedServersStatus()
         self._watches: Mapping[str, WatchedServer] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
-        self._searches = {kind: ServerSearch(kind, sentinel, search_timeout_s) for kind in FINDERS}
+        self._searches = {kind: UnmanagedServerFinder(kind, sentinel, search_timeout_s) for kind in FINDERS}
         self._disk = DiskExecutor("the disk of this node", search_timeout_s)
         self._joins_until_s: float | None = None
         self._seen = set[str]()
@@ -105,10 +105,10 @@ class UnmanagedServerTask:
         await self.load()
         while True:
             is_urgent = await self.step(boot_time_s())
-            await asyncio.sleep(PAUSE_S)
+            await asyncio.sleep(MIN_SEARCH_INTERVAL_S)
             if not is_urgent:
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(CHECK_INTERVAL_S - PAUSE_S if self._watches else None):
+                    async with asyncio.timeout(CHECK_INTERVAL_S - MIN_SEARCH_INTERVAL_S if self._watches else None):
                         await self.wake.wait()
 
     async def step(self, now_s: float) -> bool:
@@ -136,7 +136,9 @@ class UnmanagedServerTask:
             if resource not in found or self._guarded.get(resource) == watch.key.place
         }
         self._allowed_until_s = {
-            resource: self._allowed_until_s.get(resource, now_s) if watches[resource].may_stop else now_s + RECHECK_S
+            resource: self._allowed_until_s.get(resource, now_s)
+            if watches[resource].may_stop
+            else now_s + POST_MAINTENANCE_GRACE_S
             for resource in found
         }
         for resource in found.keys() - new:
@@ -148,25 +150,25 @@ class UnmanagedServerTask:
         for resource in self._stopping.keys() - found.keys() - unknown:
             self._stopped[resource] = now_s, self._stopping.pop(resource)[1]
         self._stopped = {
-            r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + REPORT_STOPPED_S
+            r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + STOPPED_REPORT_TTL_S
         }
         stopped = {resource: shown for resource, (_, shown) in self._stopped.items()}
         self.report = UnmanagedServersStatus(
             running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked
         )
         self._must_report.set()
-        return bool(new) or any(now_s < since_s + 2 * GRACE_S for since_s, _ in self._stopping.values())
+        return bool(new) or any(now_s < since_s + 2 * STOP_GRACE_PERIOD_S for since_s, _ in self._stopping.values())
 
     def _handle(
         self, resource: str, watch: WatchedServer, found: FoundServer, now_s: float, lease: LeaseValidity
     ) -> UnmanagedServer | None:
         """Stop an unmanaged server if allowed. Return its status entry, or None if the cluster may have started it."""
-        action: VmAction = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
+        action: VmAction = "stop" if watch.may_stop and watch.matches_database(found) else "report"
         if watch.key.type == VIRTUAL_MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
             may_stop = watch.may_stop and (lease == "missing" or now_s >= self._allowed_until_s[resource])
             action = vm_action(view, resource, node, may_stop=may_stop, lease=lease, is_guarded=is_guarded)
-        is_rival = watch.has_data_of(found) and not found.is_standby
+        is_rival = watch.matches_database(found) and not found.is_standby
         shown = UnmanagedServer(
             resource=watch.name,
             what=found.description,
@@ -184,7 +186,7 @@ class UnmanagedServerTask:
             )
             self._stopping[resource] = now_s, shown
             send_signal(found.processes[0], found.stop_signal)
-        elif action == "stop" and now_s >= self._stopping[resource][0] + GRACE_S:
+        elif action == "stop" and now_s >= self._stopping[resource][0] + STOP_GRACE_PERIOD_S:
             for process in found.processes:
                 send_signal(process, signal.SIGKILL)
         return shown if action in {"report", "stop"} else None
@@ -233,7 +235,9 @@ class UnmanagedServerTask:
         """Save the list of servers to disk whenever it changes. Never returns."""
         while True:
             await self._must_save.wait()
-            await in_thread(write_file, self._context.file_paths.watched_servers, encode(saved := self._watches))
+            await in_thread(
+                write_file_atomically, self._context.file_paths.watched_servers, encode(saved := self._watches)
+            )
             if saved == self._watches:
                 self._must_save.clear()
 
@@ -253,7 +257,7 @@ class UnmanagedServerTask:
 
     def problems(self) -> list[Problem]:
         """Return the problems with unmanaged servers on this node that are not yet published in the store."""
-        context, name = self._context, self._context.own_spec().name
+        context, name = self._context, self._context.local_spec().name
         is_up = context.node in context.view.authority.up()
         shown = server_problems(unmanaged_servers_status(context.view, context.node), name) if is_up else []
         return [one for one in server_problems(self.report, name) if one not in shown]

@@ -33,10 +33,10 @@ from quorate.schema.validation import MachineAddress, MachineFacts
 
 OPTIONAL_PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
 """Programs that only some resource types need."""
-PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PROGRAM_SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 DNS_TIMEOUT_S: Final = 3.0
 """The timeout for resolving a host name. A DNS server may not respond."""
-DUPLICATE_TIMEOUT_MS: Final = 500
+DUPLICATE_IP_PROBE_TIMEOUT_MS: Final = 500
 _CLOCK_ERROR: Final = 5
 """TIME_ERROR: what ntp_adjtime(3) returns if the clock is not synchronized."""
 _TIMEX_BYTES: Final = 512
@@ -47,7 +47,7 @@ async def collect_facts(file_paths: FilePaths) -> MachineFacts:
     """Collect this machine's software versions, clock state, names and addresses. Takes about half a second."""
     host_name = socket.gethostname()
     addresses, resolved, facts = await asyncio.gather(
-        _own_addresses(), resolve([host_name]), in_thread(_read_facts, file_paths, host_name)
+        _probe_local_addresses(), resolve_host_names([host_name]), in_thread(_read_facts, file_paths, host_name)
     )
     own_name_addresses = resolved.get(host_name, ())
     return replace(facts, addresses=addresses, own_name_addresses=own_name_addresses, wall_time_s=wall_time_s())
@@ -67,7 +67,7 @@ def _read_facts(file_paths: FilePaths, host_name: str) -> MachineFacts:
         etcd=etcd,
         kernel=".".join(platform.release().split(".")[:2]),
         machine_id=_machine_id(),
-        programs=tuple(program for program in OPTIONAL_PROGRAMS if shutil.which(program, path=PATH)),
+        programs=tuple(program for program in OPTIONAL_PROGRAMS if shutil.which(program, path=PROGRAM_SEARCH_PATH)),
         clock_synchronised=_is_clock_synchronized(),
         problems=problems,
     )
@@ -78,7 +78,7 @@ def wall_time_s() -> float:
     return dt.datetime.now(dt.UTC).timestamp()
 
 
-async def resolve(host_names: Iterable[str]) -> dict[str, tuple[str, ...]]:
+async def resolve_host_names(host_names: Iterable[str]) -> dict[str, tuple[str, ...]]:
     """Resolve host names to their addresses. Names that fail or time out are omitted."""
     loop = asyncio.get_running_loop()
 
@@ -151,7 +151,7 @@ def mtu_by_address() -> dict[str, int]:
     return {one.address: link.mtu or 1500 for link, one in _reachable()}
 
 
-async def _own_addresses() -> tuple[MachineAddress, ...]:
+async def _probe_local_addresses() -> tuple[MachineAddress, ...]:
     neighbours = AddressProber(ignores_probes=True)
     try:
         return tuple(await asyncio.gather(*(_address(neighbours, link, one) for link, one in _reachable())))
@@ -164,7 +164,7 @@ async def _address(neighbours: AddressProber, link: Link, one: InterfaceAddress)
     # A virtual IP can move to another node meanwhile, which would take this probe for a conflict.
     if link.has_neighbours and not one.expires:
         with contextlib.suppress(OSError):  # only root can send this probe
-            used_by = await neighbours.probe(link.name, one.address, DUPLICATE_TIMEOUT_MS)
+            used_by = await neighbours.probe(link.name, one.address, DUPLICATE_IP_PROBE_TIMEOUT_MS)
     return MachineAddress(
         address=one.address,
         prefix_length=one.prefix_length,

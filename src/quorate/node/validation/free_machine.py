@@ -17,15 +17,15 @@ from quorate.node.config.settings import Settings
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.runtime.threads import in_thread
 
-WRITES: Final = 100
-WRITE_BYTES: Final = 4096
+FSYNC_TEST_WRITE_COUNT: Final = 100
+FSYNC_TEST_BLOCK_BYTES: Final = 4096
 STORAGE_TIMEOUT_S: Final = 5.0
 """The timeout for a shared directory or disk."""
-MAX_TEST_S: Final = 2.0
+MAX_FSYNC_TEST_DURATION_S: Final = 2.0
 """The maximum duration of the latency test: no write starts after it."""
 
 
-def used_ports(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, ...]:
+def port_conflicts(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, ...]:
     """Return a problem for each TCP port of a node that another program uses at one of these addresses."""
     ports = (settings.api_port, settings.client_port, settings.peer_port, settings.console_port)
     used = {port: program for port in ports for address in addresses if (program := listening_program(address, port))}
@@ -41,7 +41,7 @@ async def storage_problems(path: str) -> tuple[Problem, ...]:
     return await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
 
 
-def measure_sync_ms(file_paths: FilePaths) -> float:
+def measure_fsync_latency_ms(file_paths: FilePaths) -> float:
     """Return the mean latency in ms of a small write plus fdatasync, as etcd does for its log.
 
     The temporary file is in the node's state directory, or its nearest existing parent. Return -1 if this user cannot
@@ -58,9 +58,9 @@ def measure_sync_ms(file_paths: FilePaths) -> float:
 
 
 def _write(descriptor: int) -> float:
-    block = os.urandom(WRITE_BYTES)
+    block = os.urandom(FSYNC_TEST_BLOCK_BYTES)
     began_s, writes, passed_s = time.perf_counter(), 0, 0.0
-    while writes < WRITES and passed_s < MAX_TEST_S:
+    while writes < FSYNC_TEST_WRITE_COUNT and passed_s < MAX_FSYNC_TEST_DURATION_S:
         os.write(descriptor, block)
         os.fdatasync(descriptor)
         writes, passed_s = writes + 1, time.perf_counter() - began_s

@@ -18,8 +18,8 @@ from quorate.model.text.formatting import pluralize
 from quorate.node.config.settings import Settings
 from quorate.node.validation.facts import wall_time_s
 from quorate.node.validation.joining import RunningCluster
-from quorate.node.validation.protocol import HeardProbes, Listening
-from quorate.node.validation.session import TIMEOUT_S, MachineUnreachable, ValidationSession
+from quorate.node.validation.protocol import ListeningMessage, ReceivedProbesReport
+from quorate.node.validation.session import RESPONSE_TIMEOUT_S, MachineUnreachable, ValidationSession
 from quorate.node.validation.shared_disks import reservation_keys
 from quorate.node.validation.shared_locks import LockTest
 from quorate.ports.quorum_storage import StorageLost
@@ -53,11 +53,11 @@ async def measure_machines(
     """
     nodes = cluster.nodes if cluster is not None else {}
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)
-    locks, worker = LockTest(keys, secret), StorageIoThread("the shared storage", TIMEOUT_S)
+    locks, worker = LockTest(keys, secret), StorageIoThread("the shared storage", RESPONSE_TIMEOUT_S)
     openings = {f"{name}'" if name in nodes else name: opening for name, opening in openings.items()}
     report(f"asking {pluralize(len(openings), 'machine')}: {', '.join(openings)}")
     sessions: list[ValidationSession] = []
-    silent: dict[str, str] = {}
+    unreachable: dict[str, str] = {}
 
     async def begin(name: str) -> _Machine:
         session = await openings[name]
@@ -66,13 +66,13 @@ async def measure_machines(
         return _Machine(name, session, facts, facts.wall_time_s - wall_time_s())
 
     try:
-        machines = await _gather_responses({name: begin(name) for name in openings}, silent)
+        machines = await _gather_responses({name: begin(name) for name in openings}, unreachable)
         if cluster is not None:
             with contextlib.suppress(StorageLost):  # then the new machines do not see the lock, and report this
                 await worker.run(locks.hold)
                 keys = await worker.run(partial(reservation_keys, keys))
         found, response = await _measure_paths(
-            machines, settings, silent, report, secret=secret, reserves=reserves, cluster=cluster
+            machines, settings, unreachable, report, secret=secret, reserves=reserves, cluster=cluster
         )
     finally:
         with contextlib.suppress(StorageLost):
@@ -80,21 +80,21 @@ async def measure_machines(
         await asyncio.gather(*(conversation.close() for conversation in sessions))
     found = replace(
         found,
-        machines={name: machine.facts for name, machine in machines.items() if name not in silent},
-        unreachable=silent,
+        machines={name: machine.facts for name, machine in machines.items() if name not in unreachable},
+        unreachable=unreachable,
         storage=keys,
-        clocks_s={name: machine.ahead_s for name, machine in machines.items() if name not in silent},
+        clocks_s={name: machine.ahead_s for name, machine in machines.items() if name not in unreachable},
     )
-    return cluster.with_nodes(found, openings, response) if cluster is not None else found
+    return cluster.merge_measurements(found, openings, response) if cluster is not None else found
 
 
-async def _gather_responses(requests: Mapping[str, Awaitable[T]], silent: dict[str, str]) -> dict[str, T]:
-    """Await all requests and return the responses. Add the machines that do not respond to `silent`."""
+async def _gather_responses(requests: Mapping[str, Awaitable[T]], unreachable: dict[str, str]) -> dict[str, T]:
+    """Await all requests and return the responses. Add the machines that do not respond to `unreachable`."""
     responses = await asyncio.gather(*requests.values(), return_exceptions=True)
     found: dict[str, T] = {}
     for name, response in zip(requests, responses, strict=True):
         if isinstance(response, MachineUnreachable):
-            silent[name] = str(response)
+            unreachable[name] = str(response)
         elif isinstance(response, BaseException):
             raise response
         else:
@@ -105,7 +105,7 @@ async def _gather_responses(requests: Mapping[str, Awaitable[T]], silent: dict[s
 async def _measure_paths(
     machines: Mapping[str, _Machine],
     settings: Settings,
-    silent: dict[str, str],
+    unreachable: dict[str, str],
     report: Callable[[str], None],
     *,
     secret: str,
@@ -130,15 +130,17 @@ async def _measure_paths(
     )
     plans = {name: encode(replace(plan, own=number)) for number, name in enumerate(free)}
     listening = await _gather_responses(
-        {name: machine.session.request(Listening, plans[name]) for name, machine in free.items()}, silent
+        {name: machine.session.request(ListeningMessage, plans[name]) for name, machine in free.items()}, unreachable
     )
-    sending = _gather_responses({name: free[name].session.request(SentProbes) for name in listening}, silent)
+    sending = _gather_responses({name: free[name].session.request(SentProbes) for name in listening}, unreachable)
     response = None
     if cluster is not None:
         sent, response = await asyncio.gather(sending, cluster.check(plan, {name: facts[name] for name in free}))
     else:
         sent = await sending
-    heard = await _gather_responses({name: free[name].session.request(HeardProbes) for name in sent}, silent)
+    heard = await _gather_responses(
+        {name: free[name].session.request(ReceivedProbesReport) for name in sent}, unreachable
+    )
     all_sent = sent | (response.sent if response is not None else {})
     found = Measurements(
         {},
@@ -169,7 +171,7 @@ def _target(
 
 
 def _paths(
-    names: Sequence[str], plan: ProbePlan, sent: Mapping[str, SentProbes], heard: Mapping[str, HeardProbes]
+    names: Sequence[str], plan: ProbePlan, sent: Mapping[str, SentProbes], heard: Mapping[str, ReceivedProbesReport]
 ) -> list[MeasuredPath]:
     arrived = {
         (names[probe.sender], receiver, probe.network): (probe.small, probe.large)

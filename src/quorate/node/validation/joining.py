@@ -19,7 +19,7 @@ from quorate.schema.objects import ClusterStatus
 from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, Target
 from quorate.schema.validation import MachineFacts, ValidationReport
 
-HEARTBEAT_ROLES: Final = ("cluster", "both")
+HEARTBEAT_NETWORK_ROLES: Final = ("cluster", "both")
 """The roles of networks on which nodes send heartbeats."""
 
 
@@ -37,7 +37,7 @@ class RunningCluster(LocalValue, dict=True):
     @cached_property
     def nodes(self) -> dict[str, MachineFacts]:
         """The facts of each node that has responded, with only the addresses that carry heartbeats."""
-        carrying = {network.name for network in self.status.networks if network.role in HEARTBEAT_ROLES}
+        carrying = {network.name for network in self.status.networks if network.role in HEARTBEAT_NETWORK_ROLES}
         used = {
             node.name: {address for network, address in node.addresses.items() if network in carrying}
             for node in self.status.nodes
@@ -86,7 +86,7 @@ class RunningCluster(LocalValue, dict=True):
             etcd=facts.etcd,
         )
 
-    def with_nodes(
+    def merge_measurements(
         self, measured: Measurements, joining: Iterable[str], response: JoiningResponse | None
     ) -> Measurements:
         """Merge the measurements of the prospective nodes with those of the cluster's existing nodes."""

@@ -20,14 +20,14 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Final, cast
 
-from quorate.node.validation.protocol import HeardProbe, HeardProbes
+from quorate.node.validation.protocol import ReceivedProbeCount, ReceivedProbesReport
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.schema.probes import ProbePlan, SentProbe, SentProbes
 
-SMALL_PACKETS: Final = 50
-LARGE_PACKETS: Final = 5
-INTERVAL_S: Final = 0.01
+SMALL_PACKET_COUNT: Final = 50
+LARGE_PACKET_COUNT: Final = 5
+PACKET_INTERVAL_S: Final = 0.01
 """The time between two packets to the same machine, in seconds."""
 REPLY_TIMEOUT_S: Final = 1.0
 """How long to wait for replies after the last packet."""
@@ -48,7 +48,7 @@ class ProbeListener:
 
     def __init__(self, plan: ProbePlan) -> None:
         self._plan = plan
-        self._heard: Counter[tuple[int, int, bool]] = Counter()
+        self._received: Counter[tuple[int, int, bool]] = Counter()
         self._open: list[asyncio.DatagramTransport | asyncio.Server] = []
 
     async def start(self) -> None:
@@ -57,29 +57,29 @@ class ProbeListener:
         for address in own.addresses.values():
             with contextlib.suppress(OSError):
                 transport, _ = await loop.create_datagram_endpoint(
-                    lambda: _Receiver(bytes.fromhex(plan.secret), self._heard), local_addr=(address, own.udp_port)
+                    lambda: _Receiver(bytes.fromhex(plan.secret), self._received), local_addr=(address, own.udp_port)
                 )
                 self._open.append(transport)
             for port in own.tcp_ports:
                 with contextlib.suppress(OSError):
-                    self._open.append(await asyncio.start_server(_hang_up, address, port))
+                    self._open.append(await asyncio.start_server(_close_connection, address, port))
 
     def stop(self) -> None:
         """Close all ports."""
         for one in self._open:
             one.close()
 
-    def heard(self) -> HeardProbes:
+    def heard(self) -> ReceivedProbesReport:
         """Return how many packets have arrived from each machine over each network."""
         networks = _networks(self._plan)
-        paths = sorted({(sender, network) for sender, network, _ in self._heard})
-        return HeardProbes(
+        paths = sorted({(sender, network) for sender, network, _ in self._received})
+        return ReceivedProbesReport(
             probes=tuple(
-                HeardProbe(
+                ReceivedProbeCount(
                     sender=sender,
                     network=networks[network],
-                    small=self._heard[sender, network, False],
-                    large=self._heard[sender, network, True],
+                    small=self._received[sender, network, False],
+                    large=self._received[sender, network, True],
                 )
                 for sender, network in paths
                 if network < len(networks)
@@ -89,7 +89,7 @@ class ProbeListener:
 
 class _Receiver(asyncio.DatagramProtocol):
     def __init__(self, secret: bytes, heard: Counter[tuple[int, int, bool]]) -> None:
-        self._secret, self._heard = secret, heard
+        self._secret, self._received = secret, heard
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -101,12 +101,12 @@ class _Receiver(asyncio.DatagramProtocol):
             return
         _, sender, network, _ = _HEAD.unpack_from(data)
         is_large = len(data) > _HEAD.size
-        self._heard[sender, network, is_large] += 1
+        self._received[sender, network, is_large] += 1
         if not is_large:
             self._transport.sendto(data, addr)
 
 
-async def _hang_up(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _close_connection(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     writer.close()
 
 
@@ -141,11 +141,11 @@ async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of:
         ),
         asyncio.gather(*(_is_blocked(own, address, port) for port in target.tcp_ports)),
     )
-    small = [trip_us for count, trip_us in trips_us.items() if count < SMALL_PACKETS]
+    small = [trip_us for count, trip_us in trips_us.items() if count < SMALL_PACKET_COUNT]
     return SentProbe(
         receiver=receiver,
         network=network,
-        sent=SMALL_PACKETS,
+        sent=SMALL_PACKET_COUNT,
         large_bytes=size,
         answered=len(small),
         large_answered=len(trips_us) - len(small),
@@ -174,20 +174,20 @@ async def _send_datagrams(
             return trips_us
 
         async def receive() -> None:
-            while sum(number < SMALL_PACKETS for number in trips_us) < SMALL_PACKETS:
+            while sum(number < SMALL_PACKET_COUNT for number in trips_us) < SMALL_PACKET_COUNT:
                 with contextlib.suppress(OSError):  # the other machine reports a closed port
                     data = await loop.sock_recv(sock, _HEAD.size)
                     number = _HEAD.unpack(data)[3]
                     trips_us[number] = (loop.time() - sent_s[number]) * 1e6
 
         receiving = start_task(receive(), "answers to probes")
-        large = range(SMALL_PACKETS, SMALL_PACKETS + LARGE_PACKETS)
-        for number in (*large, *range(SMALL_PACKETS)):  # so the last small reply is the last of all
+        large = range(SMALL_PACKET_COUNT, SMALL_PACKET_COUNT + LARGE_PACKET_COUNT)
+        for number in (*large, *range(SMALL_PACKET_COUNT)):  # so the last small reply is the last of all
             packet = build(number)
             sent_s[number] = loop.time()
             with contextlib.suppress(OSError):
                 sock.send(packet.ljust(mtu - _HEADERS_BYTES[sock.family], b"\0") if number in large else packet)
-            await asyncio.sleep(INTERVAL_S)
+            await asyncio.sleep(PACKET_INTERVAL_S)
         await asyncio.wait({receiving}, timeout=REPLY_TIMEOUT_S)
         receiving.cancel()
         await asyncio.gather(receiving, return_exceptions=True)

@@ -4,12 +4,12 @@ The initiator starts `quorate validate --answer` on every machine, and talks to 
 message is one line of JSON:
 
 1. The machine sends its `MachineFacts`.
-2. It receives a `ProbePlan`, starts listening, and sends `Listening`.
+2. It receives a `ProbePlan`, starts listening, and sends `ListeningMessage`.
 3. When all machines listen, it receives an empty line. It probes all others, and sends `SentProbes`. Meanwhile the
    first machine holds a lock in each shared directory and a reservation on each unused disk, and the others try to take
    them.
 4. When all machines have sent their probes, it receives another empty line, releases its locks and reservations, and
-   sends `HeardProbes`.
+   sends `ReceivedProbesReport`.
 
 If the machines want to join a running cluster, its nodes take part in step 3 through the API (`schema.probes`).
 
@@ -26,13 +26,13 @@ MAX_LINE_BYTES: Final = 4 << 20
 """The maximum size of a message."""
 
 
-class Listening(Value, frozen=True, kw_only=True):
+class ListeningMessage(Value, frozen=True, kw_only=True):
     """The message that a machine is listening. `names` has the addresses to which it resolves each host name."""
 
     names: dict[str, tuple[str, ...]]
 
 
-class HeardProbe(Value, frozen=True, kw_only=True):
+class ReceivedProbeCount(Value, frozen=True, kw_only=True):
     """The counts of another machine's probe packets that have arrived over one network."""
 
     sender: int
@@ -41,7 +41,7 @@ class HeardProbe(Value, frozen=True, kw_only=True):
     large: int
 
 
-class HeardProbes(Value, frozen=True, kw_only=True):
+class ReceivedProbesReport(Value, frozen=True, kw_only=True):
     """All probe packets that have arrived at one machine."""
 
-    probes: tuple[HeardProbe, ...]
+    probes: tuple[ReceivedProbeCount, ...]

@@ -45,7 +45,7 @@ async def wait_for_machines(
     found: dict[str, ValidationSession] = {}
     complete = asyncio.Event()
 
-    async def welcome(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def handle_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         expected, name = f"{secret.hex()} ".encode(), None
         with contextlib.suppress(TimeoutError, OSError, ValueError, EOFError):
             async with asyncio.timeout(HELLO_TIMEOUT_S):
@@ -61,9 +61,9 @@ async def wait_for_machines(
         if len(found) == count:
             complete.set()
 
-    certificate, context = _own_certificate()
+    certificate, context = _create_server_certificate()
     try:
-        server = await asyncio.start_server(welcome, port=port, ssl=context, limit=MAX_LINE_BYTES)
+        server = await asyncio.start_server(handle_connection, port=port, ssl=context, limit=MAX_LINE_BYTES)
     except OSError as problem:
         raise Refused([error("validation_cannot_wait", port=port, problem=problem.strerror)]) from problem
     show(encode_token(JoinToken(endpoints, hashlib.sha256(certificate).digest(), secret, 0)))
@@ -76,7 +76,7 @@ async def wait_for_machines(
     return found
 
 
-def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
+def _create_server_certificate() -> tuple[bytes, ssl.SSLContext]:
     """Return a new certificate in DER format, and a server TLS context that presents it."""
     issued = pki.create_ca("quorate validate")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -88,7 +88,7 @@ def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
     return ssl.PEM_cert_to_DER_cert(issued.certificate.decode()), context
 
 
-async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+async def connect_to_initiator(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Connect to the machine that started the validation, and wait until all others have too. Raises Refused."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3

@@ -10,11 +10,11 @@ from quorate.model.base import Value, decode, encode, replace
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
-from quorate.node.validation.facts import collect_facts, resolve, wall_time_s
-from quorate.node.validation.free_machine import measure_sync_ms, storage_problems, used_ports
+from quorate.node.validation.facts import collect_facts, resolve_host_names, wall_time_s
+from quorate.node.validation.free_machine import measure_fsync_latency_ms, port_conflicts, storage_problems
 from quorate.node.validation.probes import ProbeListener, send_probes
-from quorate.node.validation.protocol import MAX_LINE_BYTES, Listening
-from quorate.node.validation.shared_disks import ReservationTest, disk_uses, reservation_keys
+from quorate.node.validation.protocol import MAX_LINE_BYTES, ListeningMessage
+from quorate.node.validation.shared_disks import ReservationTest, disk_busy_reasons, reservation_keys
 from quorate.node.validation.shared_locks import LockTest
 from quorate.runtime.threads import in_thread
 from quorate.schema.probes import ProbePlan
@@ -37,16 +37,18 @@ async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) ->
     except Refused:
         settings = Settings()  # the facts contain the problems of the settings
     ports, sync_ms = await asyncio.gather(
-        in_thread(used_ports, settings, [one.address for one in facts.addresses]),
-        in_thread(measure_sync_ms, file_paths),
+        in_thread(port_conflicts, settings, [one.address for one in facts.addresses]),
+        in_thread(measure_fsync_latency_ms, file_paths),
     )
     unfit = [problem for path in storage for problem in await storage_problems(path)]
-    disks, keys = await in_thread(disk_uses, storage), await in_thread(reservation_keys, storage)
+    disks, keys = await in_thread(disk_busy_reasons, storage), await in_thread(reservation_keys, storage)
     problems = (*facts.problems, *ports)
     return replace(facts, problems=problems, storage_problems=tuple(unfit), storage=keys, disks=disks, sync_ms=sync_ms)
 
 
-async def respond_on_pipes(file_paths: FilePaths, storage: Iterable[str], source: BinaryIO, output: BinaryIO) -> None:
+async def run_responder_on_pipes(
+    file_paths: FilePaths, storage: Iterable[str], source: BinaryIO, output: BinaryIO
+) -> None:
     """Take part in a validation over standard input and output, until the initiator closes them."""
     lines = asyncio.StreamReader(limit=MAX_LINE_BYTES)
     loop = asyncio.get_running_loop()
@@ -56,10 +58,10 @@ async def respond_on_pipes(file_paths: FilePaths, storage: Iterable[str], source
         output.write(line)
         output.flush()
 
-    await respond(file_paths, storage, lines, send)
+    await run_responder(file_paths, storage, lines, send)
 
 
-async def respond(
+async def run_responder(
     file_paths: FilePaths, storage: Iterable[str], lines: asyncio.StreamReader, write: Callable[[bytes], None]
 ) -> None:
     """Run the responder side of `quorate validate`: read requests from `lines`, and send responses with `write`."""
@@ -81,10 +83,10 @@ async def respond(
         if is_first:
             await in_thread(locks.hold)
             reserved = await in_thread(disks.hold)
-        send(Listening(names=await resolve(target.host_name for target in plan.machines)))
+        send(ListeningMessage(names=await resolve_host_names(target.host_name for target in plan.machines)))
         if await _next_line(lines):
-            tried = await in_thread(locks.attempt) if not is_first else {}
-            reserved = await in_thread(disks.attempt) if plan.own else reserved
+            tried = await in_thread(locks.try_acquire) if not is_first else {}
+            reserved = await in_thread(disks.try_reserve) if plan.own else reserved
             sent = await send_probes(plan, {one.address: one.mtu for one in facts.addresses})
             send(replace(sent, locks=tried, reservations=reserved))
         if await _next_line(lines):

@@ -13,9 +13,9 @@ from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.process_setup import callers_environment
 
 V = TypeVar("V", bound=Value)
-ERROR_LENGTH: Final = 300
+MAX_STDERR_CHARACTERS: Final = 300
 """How many trailing characters of a command's stderr are shown."""
-TIMEOUT_S: Final = 20.0
+RESPONSE_TIMEOUT_S: Final = 20.0
 """The timeout for one response of a machine."""
 
 
@@ -38,13 +38,13 @@ class ValidationSession:
     async def receive(self, kind: type[V]) -> V:
         """Return the next message of the machine. Raises MachineUnreachable."""
         try:
-            async with asyncio.timeout(TIMEOUT_S):
+            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
                 line = await self._reader.readline()
                 if not line:
                     raise MachineUnreachable(await self._last_error())
                 return decode(line, kind, "answer")
         except TimeoutError:
-            raise MachineUnreachable(f"no response within {TIMEOUT_S:.0f} s") from None
+            raise MachineUnreachable(f"no response within {RESPONSE_TIMEOUT_S:.0f} s") from None
         except (CorruptData, ValueError) as problem:
             raise MachineUnreachable(f"its response cannot be read: {problem}") from problem
         except OSError as problem:
@@ -78,7 +78,7 @@ class ValidationSession:
         while errors is not None and (more := await errors.read(MAX_LINE_BYTES)):
             printed = (printed + more)[-MAX_LINE_BYTES:]
         words = printed.decode(errors="replace").split()
-        return " ".join(words)[-ERROR_LENGTH:] or "it exited without a response"
+        return " ".join(words)[-MAX_STDERR_CHARACTERS:] or "it exited without a response"
 
 
 async def open_command_session(argv: Sequence[str]) -> ValidationSession:

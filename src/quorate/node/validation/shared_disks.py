@@ -19,28 +19,28 @@ from quorate.adapters.scsi.disks import Disk, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.schema.validation import ReservationTrial
 
-COMMAND_TIMEOUT_S: Final = 5.0
+SCSI_COMMAND_TIMEOUT_S: Final = 5.0
 """The timeout of a SCSI command."""
 _KEY_BITS: Final = 56
 """The number of key bits that all machines of one validation share. The rest hold the machine's number."""
 
 
-def open_unused(disk: str) -> Disk:
+def open_disk_exclusively(disk: str) -> Disk:
     """Open a disk exclusively. Raises OSError, also if anything else on this machine uses it."""
-    return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S, exclusive=True)
+    return open_disk(disk, timeout_s=SCSI_COMMAND_TIMEOUT_S, exclusive=True)
 
 
-def open_for_reading(disk: str) -> Disk:
+def open_disk_shared(disk: str) -> Disk:
     """Open a disk that may be in use. Raises OSError."""
-    return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S)
+    return open_disk(disk, timeout_s=SCSI_COMMAND_TIMEOUT_S)
 
 
-def disk_uses(paths: Iterable[str]) -> dict[str, str]:
+def disk_busy_reasons(paths: Iterable[str]) -> dict[str, str]:
     """Map each block device in `paths` to the reason why it is in use, or to "" if it is unused."""
-    return {path: disk_use(path) for path in paths if Path(path).is_block_device()}
+    return {path: disk_busy_reason(path) for path in paths if Path(path).is_block_device()}
 
 
-def disk_use(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
+def disk_busy_reason(disk: str, open_disk: Callable[[str], Disk] = open_disk_exclusively) -> str:
     """Return why this disk cannot be reserved for a test, or "" if it is unused."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
@@ -60,7 +60,7 @@ def reservation_keys(paths: Iterable[str]) -> dict[str, str]:
     return {path: reservation_key(path) if Path(path).is_block_device() else "" for path in paths}
 
 
-def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_for_reading) -> str:
+def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_disk_shared) -> str:
     """Return the key that holds a disk's reservation, without its renewal counter, or "" if there is none."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
@@ -74,7 +74,7 @@ class ReservationTest:
     """Tests SCSI-3 persistent reservations: one machine reserves each unused disk, and the others must be refused."""
 
     def __init__(
-        self, disks: Iterable[str], secret: str, own: int, open_disk: Callable[[str], Disk] = open_unused
+        self, disks: Iterable[str], secret: str, own: int, open_disk: Callable[[str], Disk] = open_disk_exclusively
     ) -> None:
         """Open the disks. All machines of one validation have the same `secret`; `own` is this machine's number."""
         common = int(secret[: _KEY_BITS // 4], 16) << (64 - _KEY_BITS)
@@ -88,7 +88,7 @@ class ReservationTest:
         """Reserve the disks for the test. Return the outcome for each disk that was reserved."""
         return self._for_each(self._hold)
 
-    def attempt(self) -> dict[str, ReservationTrial]:
+    def try_reserve(self) -> dict[str, ReservationTrial]:
         """Try to reserve the disks that another machine has reserved for the test. Return the outcome for each."""
         return self._for_each(self._attempt)
 

@@ -15,7 +15,7 @@ from typing import Final
 from quorate.adapters.quorum_storage.directory import try_lock
 from quorate.schema.validation import LockTrial
 
-FILE_PREFIX: Final = ".quorate-validation-"
+LOCK_FILE_PREFIX: Final = ".quorate-validation-"
 
 
 class LockTest:
@@ -23,7 +23,7 @@ class LockTest:
 
     def __init__(self, storage: Iterable[str], secret: str) -> None:
         """Derive the lock file's name from `secret`, which all machines of one validation share."""
-        self._files = {path: Path(path) / f"{FILE_PREFIX}{secret[:8]}" for path in storage}
+        self._files = {path: Path(path) / f"{LOCK_FILE_PREFIX}{secret[:8]}" for path in storage}
         self._held: list[int] = []
 
     def hold(self) -> None:
@@ -34,7 +34,7 @@ class LockTest:
                 self._held.append(descriptor)
                 try_lock(descriptor)
 
-    def attempt(self) -> dict[str, LockTrial]:
+    def try_acquire(self) -> dict[str, LockTrial]:
         """Try to take the locks that another machine holds, and return the outcome for each."""
         return {path: _attempt(file) for path, file in self._files.items() if file.parent.is_dir()}
 

@@ -14,11 +14,11 @@ from quorate.files.paths import fsync_directory
 from quorate.model.base import CorruptData, LocalValue, decode, encode
 from quorate.model.problems import Refused, error, quote_name, suggest_name
 from quorate.model.quorum.witness_host import WitnessCertificates, WitnessHostState
-from quorate.node.config.identity import write_file
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.node_certificate import renewal_reason
 
-ARCHIVED_SUFFIX = ".retired"
+ARCHIVED_DIRECTORY_SUFFIX = ".retired"
 
 
 class WitnessDirectory(LocalValue):
@@ -42,7 +42,7 @@ class WitnessDirectory(LocalValue):
         return self.path / "member.log"
 
     @property
-    def seen_log(self) -> Path:
+    def wal_position_file(self) -> Path:
         """The file with the etcd member's last WAL position, kept outside its data to detect rollbacks."""
         return self.path / "seen-log.json"
 
@@ -58,12 +58,12 @@ class WitnessDirectory(LocalValue):
 
     def write_record(self, record: WitnessHostState) -> None:
         """Write this witness host's settings for the cluster. Raises OSError."""
-        write_file(self.record_path, encode(record))
+        write_file_atomically(self.record_path, encode(record))
 
     def write_keys(self, response: WitnessCertificates) -> None:
         """Write this witness host's new certificate, and the CAs that it trusts. Raises OSError."""
-        write_file(self.pki / "node-ca.pem", response.ca_certificates.encode(), mode=0o644)
-        write_file(self.pki / "node.pem", response.certificate.encode(), mode=0o644)
+        write_file_atomically(self.pki / "node-ca.pem", response.ca_certificates.encode(), mode=0o644)
+        write_file_atomically(self.pki / "node.pem", response.certificate.encode(), mode=0o644)
 
     def needs_renewal(self) -> bool:
         """Return True if the certificate of this witness host must be renewed soon, or cannot be read."""
@@ -78,7 +78,9 @@ class WitnessDirectory(LocalValue):
 
     def stored_member(self) -> int:
         """Return the ID of the etcd member whose data is in this directory, or 0 if there is none."""
-        found = sorted(path.name for path in (self.path / "members").glob("*") if path.suffix != ARCHIVED_SUFFIX)
+        found = sorted(
+            path.name for path in (self.path / "members").glob("*") if path.suffix != ARCHIVED_DIRECTORY_SUFFIX
+        )
         return int(found[0], 16) if found else 0
 
     def created_members(self) -> frozenset[int]:
@@ -87,13 +89,13 @@ class WitnessDirectory(LocalValue):
 
     def mark_created(self, member: int) -> None:
         """Record that the etcd member with this ID is about to be created. Raises OSError."""
-        write_file(self.path / "made" / f"{member:x}", b"")
+        write_file_atomically(self.path / "made" / f"{member:x}", b"")
 
     def archive_data(self, member: int) -> None:
         """Rename the data directory of a removed etcd member, so that it is never used again."""
         directory = self.data_dir(member)
         if directory.exists():
-            directory.rename(directory.with_name(directory.name + ARCHIVED_SUFFIX))
+            directory.rename(directory.with_name(directory.name + ARCHIVED_DIRECTORY_SUFFIX))
 
 
 def witness_root(file_paths: FilePaths) -> Path:
@@ -115,7 +117,7 @@ def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessHost
     return found
 
 
-def find_directory(file_paths: FilePaths, cluster: str) -> WitnessDirectory:
+def find_witness_directory(file_paths: FilePaths, cluster: str) -> WitnessDirectory:
     """Return the witness host's directory for the cluster with this name or ID. Raises Refused if there is none.
 
     If the cluster's settings file is corrupt, only the ID matches.

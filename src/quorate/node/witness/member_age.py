@@ -27,24 +27,24 @@ from quorate.model.base import CorruptData, decode, encode
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.quorum.witness_host import WitnessLogPosition, WitnessPeerNode
-from quorate.node.etcd.witness_log import SeenWitnessLog
+from quorate.node.etcd.witness_log import WitnessLogPositionFile
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory
 
 REQUEST_TIMEOUT_S: Final = 2.0
 """The timeout for one node's response."""
 REPORT_INTERVAL_S: Final = 4.0
-WRITE_DELAY_S: Final = 1.0
+WAL_FLUSH_DELAY_S: Final = 1.0
 """The delay before a log position is reported. etcd counts an entry shortly before writing it to disk."""
 
 
-class WitnessMemberAge:
+class WitnessRollbackGuard:
     """Detects a rolled-back disk on a witness host, by comparing its etcd WAL position with the nodes' records."""
 
     def __init__(self, directory: WitnessDirectory) -> None:
         self._pki = directory.pki
         self._forwarder = Forwarder((directory.pki / "node.pem", directory.pki / "node.key"), tuple)
-        self._seen = SeenWitnessLog(directory.seen_log)
+        self._seen = WitnessLogPositionFile(directory.wal_position_file)
 
     async def may_start(
         self, own: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], waited_s: float
@@ -53,13 +53,13 @@ class WitnessMemberAge:
 
         `waited_s` is the time since a node first tried to reach the member.
         """
-        older = detect_local_rollback(own, await self._seen.newest(own, note=False), QUORUM_RESOURCE_VOTER_ID)
+        older = detect_local_rollback(own, await self._seen.newest(own, save=False), QUORUM_RESOURCE_VOTER_ID)
         if older is not None:
             return older
         heard = await self._query_all(own, nodes, in_use=False)
         return decide_member_start(own, heard, {}, [node.node for node in nodes], waited_s)
 
-    async def report_regularly(
+    async def report_periodically(
         self, endpoint: str, nodes: Callable[[], tuple[WitnessPeerNode, ...]], stop: Callable[[], None]
     ) -> None:
         """Report the etcd member's WAL position to the nodes every few seconds. Never returns.
@@ -73,7 +73,7 @@ class WitnessMemberAge:
                     status = await own.status(endpoint)
                 except EtcdError:
                     continue  # no member runs now
-                await asyncio.sleep(WRITE_DELAY_S)
+                await asyncio.sleep(WAL_FLUSH_DELAY_S)
                 log = RaftLogPosition(f"{status.header.member_id:x}", status.raftIndex)
                 if not await self.report(log, nodes(), has_leader=bool(status.leader)):
                     stop()
@@ -84,7 +84,7 @@ class WitnessMemberAge:
         A virtual machine can be rolled back while the member runs. Once the member has a leader (`has_leader`), it is
         too late to stop it.
         """
-        await self._seen.newest(log, note=True)
+        await self._seen.newest(log, save=True)
         heard = await self._query_all(log, nodes, in_use=True)
         return rollback_requiring_stop(log, heard, len(nodes) + 1, led=has_leader) is None
 

@@ -14,18 +14,18 @@ from collections.abc import Iterable
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.adapters.kernel.routes import RouteManager
 from quorate.model.quorum.witness_host import WitnessPeerNode
-from quorate.node.hardening import ProblemLog
+from quorate.node.hardening import DeduplicatingLogger
 
 
 class WitnessRoutes:
     """Sets and tests the routes from one witness host to the nodes of one cluster."""
 
     def __init__(self, own_address: str, peers: PeerClient) -> None:
-        self._own = own_address
+        self._local_address = own_address
         self._peers = peers
         self._routes: RouteManager | None = None
         self._tried: dict[int, int] = {}
-        self._problem_log = ProblemLog("witness")
+        self._problem_log = DeduplicatingLogger("witness")
 
     def close(self) -> None:
         """Close the netlink socket. The routes stay in the kernel."""
@@ -48,7 +48,7 @@ class WitnessRoutes:
             label = f"route to {node.name} by {gateways[number % len(gateways)]}"
             try:
                 self._routes = self._routes or RouteManager()
-                self._routes.set_route(node.fabric_address, gateways[number % len(gateways)], self._own)
+                self._routes.set_route(node.fabric_address, gateways[number % len(gateways)], self._local_address)
             except OSError as problem:
                 self._problem_log.report(label, problem)
                 continue

@@ -10,11 +10,11 @@ from quorate.model.base import Value
 from quorate.model.problems import Refused, error
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import tls_context
-from quorate.node.witness.files import WitnessDirectory, archive_directory, find_directory, witness_directories
+from quorate.node.witness.files import WitnessDirectory, archive_directory, find_witness_directory, witness_directories
 from quorate.runtime.threads import in_thread
 
 
-class WitnessedState(Value, frozen=True, kw_only=True):
+class WitnessClusterStatus(Value, frozen=True, kw_only=True):
     """The state of one cluster on this witness host."""
 
     cluster_id: str
@@ -36,46 +36,46 @@ class WitnessedState(Value, frozen=True, kw_only=True):
     """Why the state is `damaged`."""
 
 
-class WitnessStates(Value, frozen=True, kw_only=True):
+class WitnessHostStatus(Value, frozen=True, kw_only=True):
     """The states of all clusters on this witness host."""
 
-    clusters: tuple[WitnessedState, ...]
+    clusters: tuple[WitnessClusterStatus, ...]
 
 
-class LeftCluster(Value, frozen=True, kw_only=True):
+class LeaveClusterResult(Value, frozen=True, kw_only=True):
     """The cluster that this witness host has left, and the directory with its archived data."""
 
     cluster_name: str
     kept: str
 
 
-async def witness_states(file_paths: FilePaths) -> WitnessStates:
+async def witness_states(file_paths: FilePaths) -> WitnessHostStatus:
     """Return the state of every cluster on this witness host."""
-    return WitnessStates(clusters=tuple([await _state(directory) for directory in witness_directories(file_paths)]))
+    return WitnessHostStatus(clusters=tuple([await _state(directory) for directory in witness_directories(file_paths)]))
 
 
-async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> LeftCluster:
+async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> LeaveClusterResult:
     """Make this witness host leave a cluster, and archive the cluster's directory.
 
     Raises Refused if the cluster still counts its vote. With `force`, it also leaves if that is unknown.
     """
-    directory = find_directory(file_paths, cluster)
+    directory = find_witness_directory(file_paths, cluster)
     state = await _state(directory)
     name = state.cluster_name
     if state.problem and not force:
         why = state.problem
         raise Refused([error("witness_vote_unchecked", where="cluster", override="--force", cluster=name, problem=why)])
     lists = {} if state.problem else await _nodes_that_list_member(directory)
-    silent = [node for node in state.nodes if node not in lists]
-    nodes_know = len(state.nodes) - len(silent) >= majority_of(len(state.nodes))
+    unreachable = [node for node in state.nodes if node not in lists]
+    nodes_know = len(state.nodes) - len(unreachable) >= majority_of(len(state.nodes))
     if nodes_know:
         lists.pop("", None)  # a removed member keeps being restarted, and still lists itself
     if any(lists.values()):
         raise Refused([error("witness_votes", where="cluster", cluster=name)])
     if not nodes_know and not force:
-        nodes = ", ".join(silent) or "any node"
+        nodes = ", ".join(unreachable) or "any node"
         raise Refused([error("witness_vote_unknown", where="cluster", override="--force", cluster=name, nodes=nodes)])
-    return LeftCluster(cluster_name=name, kept=str(await in_thread(archive_directory, directory)))
+    return LeaveClusterResult(cluster_name=name, kept=str(await in_thread(archive_directory, directory)))
 
 
 async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool]:
@@ -95,13 +95,13 @@ async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool
     return found
 
 
-async def _state(directory: WitnessDirectory) -> WitnessedState:
+async def _state(directory: WitnessDirectory) -> WitnessClusterStatus:
     try:
         record, kept = directory.read_record(), directory.stored_member()
         peers = PeerClient(tls_context(directory.pki))
     except (Refused, OSError, ValueError) as problem:
         known = directory.path.name
-        return WitnessedState(
+        return WitnessClusterStatus(
             cluster_id=known,
             cluster_name=known,
             name="",
@@ -116,7 +116,7 @@ async def _state(directory: WitnessDirectory) -> WitnessedState:
             state = "votes" if response.runs else response.witness_message
         except PeerUnreachable:
             state = "not served"
-    return WitnessedState(
+    return WitnessClusterStatus(
         cluster_id=record.cluster_id,
         cluster_name=record.cluster_name,
         name=record.name,

@@ -61,12 +61,12 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import key_prefix
 from quorate.node.etcd.member import etcd_binary
-from quorate.node.etcd.release_check import check_etcd, version_of
-from quorate.node.hardening import lock_for_process, log
+from quorate.node.etcd.release_check import check_etcd, read_binary_version
+from quorate.node.hardening import acquire_process_lock, log
 from quorate.node.log_size import limit_log_sizes
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory, witness_directories, witness_root
-from quorate.node.witness.member_age import WitnessMemberAge
+from quorate.node.witness.member_age import WitnessRollbackGuard
 from quorate.node.witness.routes import WitnessRoutes
 from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.process_setup import etcd_environment, raise_priority
@@ -77,16 +77,16 @@ CHECK_INTERVAL_S: Final = 1.0
 """Seconds between checks whether the cluster has added an etcd member for this witness host.
 
 Also the pause before a member that has exited is restarted."""
-REFRESH_INTERVAL_S: Final = 10.0
+ADDRESS_REFRESH_INTERVAL_S: Final = 10.0
 """Seconds between refreshes of the nodes' addresses."""
-STOP_TIMEOUT_S: Final = 5.0
+ETCD_STOP_TIMEOUT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a member."""
 LOCK_TIMEOUT_S: Final = 2.0
-QUERY_INTERVAL_S: Final = 0.2
+ROLLBACK_QUERY_INTERVAL_S: Final = 0.2
 """Seconds between queries to the nodes whether the etcd member's disk was rolled back."""
 
 
-class WitnessedCluster:
+class WitnessMemberRunner:
     """Runs the witness host's etcd member for one cluster."""
 
     def __init__(self, directory: WitnessDirectory, etcd: str) -> None:
@@ -98,7 +98,7 @@ class WitnessedCluster:
         self._last_logged = ""
         self._restart = asyncio.Event()
         """Set to restart the etcd member: the certificates have changed, or the disk was rolled back."""
-        self._age = WitnessMemberAge(directory)
+        self._rollback_guard = WitnessRollbackGuard(directory)
         self._needed_at = 0.0
         """When a node first tried to reach the member that is not running; 0.0 if none has."""
 
@@ -114,8 +114,8 @@ class WitnessedCluster:
         others: dict[str, Callable[[], Awaitable[None]]] = {
             "witness routes": lambda: self._maintain_routes(routes),
             "witness logs": lambda: limit_log_sizes(self._directory.path),
-            "witness log position": lambda: self._age.report_regularly(
-                self._own_endpoint, lambda: self._record.nodes, self._restart.set
+            "witness log position": lambda: self._rollback_guard.report_periodically(
+                self._loopback_endpoint, lambda: self._record.nodes, self._restart.set
             ),
         }
         tasks = [start_supervised(name, work) for name, work in others.items()]
@@ -153,7 +153,7 @@ class WitnessedCluster:
                 await self._serve_until_change(peers, "lacks data", listed, decision)
 
     async def _decide(self, peers: PeerClient) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
-        listed = await self._listed(peers)
+        listed = await self._fetch_member_lists(peers)
         return listed, decide_witness_action(
             self._own_members(listed), self._directory.stored_member(), self._directory.created_members()
         )
@@ -162,12 +162,12 @@ class WitnessedCluster:
         self, peers: PeerClient, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
     ) -> None:
         """Run the status server in place of the etcd member, until the decision or the nodes' member lists change."""
-        meant = {member.id for member in self._own_members(listed)}
-        async with self._status_server(reported_state, meant):
+        member_ids = {member.id for member in self._own_members(listed)}
+        async with self._status_server(reported_state, member_ids):
             while True:
                 await asyncio.sleep(CHECK_INTERVAL_S)
                 listed, decision = await self._decide(peers)
-                if decision != previous or not {member.id for member in self._own_members(listed)} <= meant:
+                if decision != previous or not {member.id for member in self._own_members(listed)} <= member_ids:
                     return
 
     def _log_once(self, text: str) -> None:
@@ -175,7 +175,7 @@ class WitnessedCluster:
             log(f"{self._record.cluster_name}: {text}", "witness")
         self._last_logged = text
 
-    async def _listed(self, peers: PeerClient) -> list[tuple[Member, ...]]:
+    async def _fetch_member_lists(self, peers: PeerClient) -> list[tuple[Member, ...]]:
         urls = [f"https://{node.fabric_address}:{node.peer_port}" for node in self._record.nodes]
         responses = await asyncio.gather(*(peers.members(url) for url in urls), return_exceptions=True)
         for response in responses:
@@ -192,7 +192,7 @@ class WitnessedCluster:
         return ListedMember(found.id, bool(found.name), found.isLearner) if found is not None else None
 
     @property
-    def _own_endpoint(self) -> str:
+    def _loopback_endpoint(self) -> str:
         return f"https://127.0.0.1:{self._record.peer_port + 1}"
 
     async def _may_vote(self, member: int) -> bool:
@@ -218,7 +218,7 @@ class WitnessedCluster:
         async with self._status_server("waiting"):
             while True:
                 waited_s = loop.time() - self._needed_at if self._needed_at else 0.0
-                match await self._age.may_start(own, self._record.nodes, waited_s):
+                match await self._rollback_guard.may_start(own, self._record.nodes, waited_s):
                     case "start":
                         return True
                     case LogRollback():
@@ -229,11 +229,11 @@ class WitnessedCluster:
                         return False
                     case _:
                         self._log_once(f"waiting: the nodes have not said yet if the disk of member {member:x} is new")
-                        await asyncio.sleep(QUERY_INTERVAL_S)
+                        await asyncio.sleep(ROLLBACK_QUERY_INTERVAL_S)
 
     async def _run_member(self, peers: PeerClient, member: int, listed: tuple[Member, ...]) -> None:
         binary = etcd_binary(self._etcd)
-        version = await in_thread(version_of, binary)
+        version = await in_thread(read_binary_version, binary)
         for problem in version_change_problems(self._record.etcd, self._record.name, version):
             self._log_once(f"{problem.what}; {problem.remedy}")
             async with self._status_server("waiting"):
@@ -250,11 +250,11 @@ class WitnessedCluster:
         try:
             status = await process.wait()
         finally:
-            await stop_owned(process, STOP_TIMEOUT_S)
+            await stop_owned(process, ETCD_STOP_TIMEOUT_S)
         self._log_once(f"etcd member {member:x} has exited with status {status}: see {self._directory.log}")
         # A removed member exits immediately. If the disk predates its successor, only the nodes can add a new member.
         forgotten = members_lost_in_rollback(
-            self._own_members(await self._listed(peers)), self._directory.created_members()
+            self._own_members(await self._fetch_member_lists(peers)), self._directory.created_members()
         )
         async with self._status_server("lacks data" if forgotten else "waiting", forgotten):
             await asyncio.sleep(CHECK_INTERVAL_S)
@@ -268,7 +268,7 @@ class WitnessedCluster:
         return MemberSettings(
             name=QUORUM_MEMBER_NAME,
             data_dir=self._directory.data_dir(member),
-            client=self._own_endpoint.removeprefix("https://"),
+            client=self._loopback_endpoint.removeprefix("https://"),
             peer=address,
             initial_cluster=names or ((QUORUM_MEMBER_NAME, address),),
             token=record.cluster_id,
@@ -279,9 +279,9 @@ class WitnessedCluster:
         )
 
     @contextlib.asynccontextmanager
-    async def _status_server(self, reported_state: str, meant: Iterable[int] = ()) -> AsyncIterator[None]:
+    async def _status_server(self, reported_state: str, member_ids: Iterable[int] = ()) -> AsyncIterator[None]:
         """Run a status server at the member's address, which tells the nodes why no member runs."""
-        body = encode(WitnessStatus(witness=reported_state, members=tuple(f"{member:x}" for member in meant)))
+        body = encode(WitnessStatus(witness=reported_state, members=tuple(f"{member:x}" for member in member_ids)))
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         response = head.encode() + b"Connection: close\r\n\r\n" + body
 
@@ -327,14 +327,16 @@ class WitnessedCluster:
         """Maintain the routes to the nodes, and periodically refresh their addresses and the certificates."""
         loop = asyncio.get_running_loop()
         refresh_at, renew_at = loop.time() + CHECK_INTERVAL_S, loop.time()
-        async with EtcdClient([self._own_endpoint], tls=tls_context(self._directory.pki)) as own:
+        async with EtcdClient([self._loopback_endpoint], tls=tls_context(self._directory.pki)) as own:
             while True:
                 await routes.maintain(self._record.nodes)
                 if loop.time() >= refresh_at:
-                    refresh_at = loop.time() + REFRESH_INTERVAL_S
+                    refresh_at = loop.time() + ADDRESS_REFRESH_INTERVAL_S
                     await self._refresh_record(own)
                 if loop.time() >= renew_at:
-                    renew_at = loop.time() + (CHECK_INTERVAL_S if await self._renew_keys() else REFRESH_INTERVAL_S)
+                    renew_at = loop.time() + (
+                        CHECK_INTERVAL_S if await self._renew_keys() else ADDRESS_REFRESH_INTERVAL_S
+                    )
                 await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _renew_keys(self) -> bool:
@@ -365,7 +367,7 @@ class WitnessedCluster:
             )
             response = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
             profile = next((decode(found.value, ClusterSpec).profile for found in response.kvs), self._record.profile)
-            running, data = parse_versions((await own.http_get(self._own_endpoint, "/version")).encode())
+            running, data = parse_versions((await own.http_get(self._loopback_endpoint, "/version")).encode())
         except (EtcdError, CorruptData):
             return  # no member runs on this machine now, or the member has no data yet
         etcd = EtcdVersions(data=data, members={self._record.name: running}) if data else self._record.etcd
@@ -384,7 +386,7 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
         raise Refused(problems)
     raise_priority()  # the etcd members inherit it; without it, a busy machine could cost the clusters this vote
     root = witness_root(file_paths)
-    if lock_for_process(root / "lock", LOCK_TIMEOUT_S) is None:
+    if acquire_process_lock(root / "lock", LOCK_TIMEOUT_S) is None:
         log(f"another witness process already uses {root}", "witness")
         return 1
     stopping = asyncio.Event()
@@ -421,7 +423,7 @@ async def _serve_cluster(directory: WitnessDirectory, etcd: str) -> None:
     last_logged = ""
     while True:
         try:
-            await WitnessedCluster(directory, etcd).run()
+            await WitnessMemberRunner(directory, etcd).run()
         except Exception as problem:  # noqa: BLE001 - no problem of one cluster may cost the others their votes
             text = f"{directory.path.name}: {type(problem).__name__}: {problem}; the witness host tries again"
             if text != last_logged:

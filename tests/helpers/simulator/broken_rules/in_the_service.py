@@ -25,7 +25,7 @@ from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import CommitResult, KeyValue, StorePosition, StoreSnapshot
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, GroupSpec, ResourceFlags, ResourceState
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.runtime.overriding import override
 from simulator.member_disk import MemberDisk
 
@@ -178,7 +178,7 @@ class ResignsToSilentNode(CoordinatorHandover):
 # -------------------------------------------------------------------- groups
 
 
-class WritesUnguarded(DaemonDecisions):
+class WritesUnguarded(DaemonStateMachine):
     """Broken rule: the writes of a coordinator have no guards, not even its epoch."""
 
     @override
@@ -189,7 +189,7 @@ class WritesUnguarded(DaemonDecisions):
         super()._send(request)
 
 
-class IgnoresRequiredProof(DaemonDecisions):
+class IgnoresRequiredProof(DaemonStateMachine):
     """Broken rule: a group starts on another node without the proof that it requires."""
 
     @override
@@ -203,7 +203,7 @@ def _without_proof(item: KeyValue) -> KeyValue:
     return replace(item, value=encode(changed(decode(item.value, GroupSpec), required_proof="lease")))
 
 
-class ReportsHalfTimeout(DaemonDecisions):
+class ReportsHalfTimeout(DaemonStateMachine):
     """Broken rule: a node reports only half of its watchdog's time-out."""
 
     @override
@@ -211,7 +211,7 @@ class ReportsHalfTimeout(DaemonDecisions):
         super().on_report(dataclasses.replace(on_report, watchdog_s=on_report.watchdog_s / 2))
 
 
-class ForgetsStoppingCopies(DaemonDecisions):
+class ForgetsStoppingCopies(DaemonStateMachine):
     """Broken rule: the coordinator does not count a copy any more as soon as it has told it to stop."""
 
     @override
@@ -227,7 +227,7 @@ class ForgetsStoppingCopies(DaemonDecisions):
             view.instances = real
 
 
-class IgnoresFailedStop(DaemonDecisions):
+class IgnoresFailedStop(DaemonStateMachine):
     """Broken rule: a resource that does not stop counts as stopped."""
 
     @override
@@ -295,7 +295,7 @@ class TakesHeardForWorking(SuspicionDelay):
         return iter(())
 
 
-class ForgetsWaitingGroups(DaemonDecisions):
+class ForgetsWaitingGroups(DaemonStateMachine):
     """Decides about a group that waits only when a record changes, and not when its time has come."""
 
     @override

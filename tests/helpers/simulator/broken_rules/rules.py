@@ -15,7 +15,7 @@ from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.base import LocalValue
 from quorate.node.sentinel.loop import SentinelLoop
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from simulator.broken_rules import in_the_sentinel as sentinel
 from simulator.broken_rules import in_the_service as service
 from simulator.member_disk import MemberDisk
@@ -30,7 +30,7 @@ class Parts(LocalValue):
     sentinel: type[SentinelLoop] = SentinelLoop
     lease: type[Lease] = Lease
     sessions: type[PeerSessions] = PeerSessions
-    service: type[DaemonDecisions] = DaemonDecisions
+    service: type[DaemonStateMachine] = DaemonStateMachine
     membership: type[Membership] = Membership
     suspicions: type[FailureDetector] = FailureDetector
     admissions: type[AdmissionController] = AdmissionController

@@ -18,7 +18,7 @@ from quorate.model.base import Value, encode, replace
 from quorate.model.problems import Problem, Refused
 from quorate.model.records import Put
 from quorate.model.resources.type_reports import ResourceTypesStatus
-from quorate.node.service.decisions.loop import DaemonDecisions
+from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.schema.nodes import EvictRequest
 from simulator.cluster import SimCluster
 from simulator.options import Options
@@ -69,7 +69,7 @@ class Site(SimCluster):
         while self.now < end_s and not until():
             self.timeline.run(min(self.now + STEP_S, end_s))
 
-    def daemons(self) -> dict[int, DaemonDecisions]:
+    def daemons(self) -> dict[int, DaemonStateMachine]:
         """Return the decisions of each node that runs and reaches the cluster database."""
         return {
             number: node.service.loop

@@ -34,18 +34,18 @@ from quorate.model.resources.workload import (
     ResourceStatus,
 )
 from quorate.node.service.decisions.group_owner import TRANSIENT_STATUS_DELAY_S
-from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.decisions.outputs import HostCommand, Output, ReplicaOrder, StoreRequest
+from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.service.decisions.outputs import HostCommand, Output, ReplicaCommand, StoreRequest
 
 
-def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisions:
+def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonStateMachine:
     """Return the loop of a service of node 2 that has just started."""
-    return DaemonDecisions(
+    return DaemonStateMachine(
         Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=wall_s, now=0.0
     )
 
 
-def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisions:
+def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonStateMachine:
     """Return the loop of node 2, which is up with a valid lease and owns group g. Node 1 is the coordinator."""
     loop = new_service(wall_s)
     loop.hosts_ready = True
@@ -76,7 +76,7 @@ def statuses_in(outputs: Iterable[Output]) -> list[CommitRequest]:
     ]
 
 
-def statuses(loop: DaemonDecisions) -> CommitRequest:
+def statuses(loop: DaemonStateMachine) -> CommitRequest:
     """Return the request to write facts, which the loop makes after a passing state has lasted long enough."""
     loop.step(1.0)
     assert not statuses_in(loop.take_outputs())
@@ -224,10 +224,10 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
     )
     loop.on_report(replace(REPORT, lease_until=0.0))
     loop.step(1.0)
-    assert not [output for output in loop.take_outputs() if isinstance(output, ReplicaOrder)]
+    assert not [output for output in loop.take_outputs() if isinstance(output, ReplicaCommand)]
     loop.on_report(REPORT)
     loop.step(1.1)
-    assert ReplicaOrder(spec, OpenReplica()) in loop.take_outputs()
+    assert ReplicaCommand(spec, OpenReplica()) in loop.take_outputs()
 
 
 def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database() -> None:

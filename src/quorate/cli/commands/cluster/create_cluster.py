@@ -244,16 +244,16 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSet
 
 
 def _print_timings(profile: str) -> None:
-    from quorate.node.setup.create import VIRTUAL_LEASE_S, is_virtual_machine
+    from quorate.node.setup.create import RECOMMENDED_VM_LEASE_S, is_virtual_machine
 
     timings = PROFILES[profile]
     echo(
         f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stalls for "
         f"{timings.lease_s:g} s counts as lost"
     )
-    if timings.lease_s < VIRTUAL_LEASE_S and is_virtual_machine():
+    if timings.lease_s < RECOMMENDED_VM_LEASE_S and is_virtual_machine():
         echo("virtual machines stand still for snapshots; if a slower takeover is acceptable:")
-        echo(f"  quorate cluster set lease_ms={VIRTUAL_LEASE_S * 1000}")
+        echo(f"  quorate cluster set lease_ms={RECOMMENDED_VM_LEASE_S * 1000}")
 
 
 def short_host_name() -> str:

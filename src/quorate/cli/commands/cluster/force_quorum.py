@@ -70,10 +70,12 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     name = plan.identity.cluster_name
     data_at = datetime.fromtimestamp(plan.data_at_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     if not (confirmed and session.as_json):
-        lost = ", ".join(plan.names) or "none"
-        others = ", ".join(spec.name for spec in plan.saved_cluster.nodes if spec != plan.own) or "none"
+        lost = ", ".join(plan.lost_names) or "none"
+        others = ", ".join(spec.name for spec in plan.saved_cluster.nodes if spec != plan.local_node) or "none"
         print_problem(
-            warning("voters_declared_lost", node=plan.own.name, cluster=name, voters=lost, at=data_at, others=others)
+            warning(
+                "voters_declared_lost", node=plan.local_node.name, cluster=name, voters=lost, at=data_at, others=others
+            )
         )
         if plan.light_lost:
             print_problem(warning("light_witness_record_stays"))
@@ -91,9 +93,15 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     revision = asyncio.run(force(file_paths, plan, author=author, at=at, report=report))
     if session.as_json:
         return session.print_json(
-            {"cluster": name, "node": plan.own.name, "without": plan.names, "revision": revision, "data_at": data_at}
+            {
+                "cluster": name,
+                "node": plan.local_node.name,
+                "without": plan.lost_names,
+                "revision": revision,
+                "data_at": data_at,
+            }
         )
-    echo(f"cluster {name} now uses the data of {with_node_prefix(plan.own.name)}, at revision {revision}")
+    echo(f"cluster {name} now uses the data of {with_node_prefix(plan.local_node.name)}, at revision {revision}")
     echo(f"next: start this node: {start_command()}")
     echo("the other nodes set their own data aside and join as soon as they hear this node")
     echo("start a lost node only while it can reach this node; otherwise it may run the groups a second time")

@@ -148,7 +148,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     from quorate.node.config.integrity import check_files
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
-    from quorate.node.etcd.release_check import VERSION_VARIABLE, check_etcd_of_node
+    from quorate.node.etcd.release_check import ETCD_VERSION_ENV_VAR, check_etcd_of_node
 
     file_paths = FilePaths(root)
     settings = load(file_paths.settings)
@@ -165,7 +165,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     problems += () if os.access(PERL_PATH, os.X_OK) else (error("perl_missing", where=PERL_PATH, file=PERL_PATH),)
     if problems:
         raise Refused(problems)
-    return {VERSION_VARIABLE: etcd.version}
+    return {ETCD_VERSION_ENV_VAR: etcd.version}
 
 
 @click.command("renew-certificate")
@@ -231,9 +231,9 @@ def cleanup(session: Session, yes: bool) -> None:
       quorate node cleanup --yes
     """
     from quorate.node.config.paths import FilePaths
-    from quorate.node.setup.local_status import blocked_unit_warnings, clean_up
+    from quorate.node.setup.local_status import blocked_unit_warnings, clean_up_node_state
 
-    kept = clean_up(FilePaths.from_environment(), force=yes)
+    kept = clean_up_node_state(FilePaths.from_environment(), force=yes)
     warnings = blocked_unit_warnings(FilePaths.from_environment())
     if session.as_json:
         return session.print_json({"changed": kept is not None, "kept": str(kept or ""), "warnings": warnings})

@@ -107,12 +107,12 @@ def validate(
     from quorate.core.validation.report import build_report
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
-    from quorate.node.validation.responder import respond_on_pipes
+    from quorate.node.validation.responder import run_responder_on_pipes
     from quorate.output.validation import validation_page
     from quorate.schema.validation import ValidationReport
 
     if answer:
-        asyncio.run(respond_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
+        asyncio.run(run_responder_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
         return None
     if meet:
         asyncio.run(_join_validation(meet, storage))
@@ -241,16 +241,16 @@ async def _ready(conversation: ValidationSession) -> ValidationSession:
 async def _join_validation(word: str, storage: tuple[str, ...]) -> None:
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
-    from quorate.node.validation.rendezvous import connect
-    from quorate.node.validation.responder import respond
+    from quorate.node.validation.rendezvous import connect_to_initiator
+    from quorate.node.validation.responder import run_responder
     from quorate.wire.join_token import BadToken, decode_token
 
     try:
         token = decode_token(word)
     except BadToken as problem:
         raise Refused([error("validation_word_wrong", where="meet", problem=problem)]) from problem
-    reader, writer = await connect(token)
+    reader, writer = await connect_to_initiator(token)
     try:
-        await respond(FilePaths.from_environment(), storage, reader, writer.write)
+        await run_responder(FilePaths.from_environment(), storage, reader, writer.write)
     finally:
         writer.close()

@@ -27,9 +27,9 @@ from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import Assignment, is_desired_online
 from quorate.node.service.decisions.outputs import AssignmentDecided
 
-ASSIGNMENTS_PER_COMMIT = 1_000
-GUARDS_PER_COMMIT = 1_500
-BYTES_PER_COMMIT = 768 * 1024
+MAX_ASSIGNMENTS_PER_COMMIT = 1_000
+MAX_GUARDS_PER_COMMIT = 1_500
+MAX_BYTES_PER_COMMIT = 768 * 1024
 """The maximum size of one transaction with assignments.
 
 etcd allows 2,048 guards, as many writes, and 1.5 MiB per transaction. All groups of a lost node should be assigned
@@ -49,7 +49,7 @@ class Coordinator:
         self._view = view
         self._wall_s = wall_s
         self._last_wall_s = 0.0
-        self._uptimes = NodeUptimes()
+        self._uptimes = NodeUptimeTracker()
         self._min_revision = 0
         """The revision that the cache must reach before assignments are decided again."""
         self._waiting: dict[str, float | None] = {}
@@ -155,8 +155,8 @@ class _Transaction:
             self.guards[record_key] = unchanged_guard(record_key, view.replication.get(decision.new_primary.resource))
             self.writes[record_key] = Put(record_key, record)
         self._guard_incompatible(placement_state, made)
-        has_room = len(self.writes) < ASSIGNMENTS_PER_COMMIT and len(self.guards) < GUARDS_PER_COMMIT
-        return has_room and self._size_bytes < BYTES_PER_COMMIT
+        has_room = len(self.writes) < MAX_ASSIGNMENTS_PER_COMMIT and len(self.guards) < MAX_GUARDS_PER_COMMIT
+        return has_room and self._size_bytes < MAX_BYTES_PER_COMMIT
 
     def _guard_incompatible(self, placement_state: PlacementState, made: Assignment) -> None:
         """Make the transaction fail if this group, or one that must not share its node, was started meanwhile.
@@ -176,7 +176,7 @@ class _Transaction:
             self.guards.setdefault(record_key, unchanged_guard(record_key, intent))
 
 
-class NodeUptimes:
+class NodeUptimeTracker:
     """Tracks when this coordinator first saw each node as up or joining.
 
     Some placement delays start at these times (`core.view.decision_time`). A new coordinator restarts them, which only

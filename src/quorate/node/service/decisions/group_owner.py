@@ -40,30 +40,30 @@ from quorate.model.resources.workload import (
     should_be_online,
 )
 from quorate.node.service.decisions.outputs import (
-    SHARED_HOST,
-    GroupSettled,
+    SHARED_HOST_NAME,
+    ConnectToHost,
+    GroupStateChanged,
     HostCommand,
-    NeedHost,
     Output,
-    Prepare,
-    dedicated_host_of,
-    host_of,
+    PrepareGroup,
+    dedicated_host_name,
+    resource_host_name,
 )
 from quorate.node.service.decisions.replicas import ReplicaManager
 
-STATUSES_PER_COMMIT = 100
+MAX_STATUSES_PER_COMMIT = 100
 """The maximum number of status records in one transaction. etcd allows 2,048 operations and 1.5 MiB."""
 TRANSIENT_STATUS_DELAY_S = 0.2
 """How long a group's transient state must last before it is written to the store.
 
 Every write wakes all nodes. Without this debounce, a moving group would cause many writes."""
-STATUS_INTERVAL_S = 0.2
+MIN_STATUS_WRITE_INTERVAL_S = 0.2
 """The minimum interval between status transactions, unless another node waits for a status.
 
 If hundreds of groups start, one transaction each would take more CPU time than their programs."""
 
 
-class GroupOwner:
+class LocalGroupManager:
     """Runs the groups that are assigned to this node."""
 
     def __init__(self, node: int, view: ClusterView, wall_s: Callable[[], float]) -> None:
@@ -204,7 +204,7 @@ class GroupOwner:
             self._report(group, status, now, transient=transient)
         else:
             self._transient_until.pop(group, None)
-        needed = [NeedHost(host) for host in sorted(set(missing.values()))]
+        needed = [ConnectToHost(host) for host in sorted(set(missing.values()))]
         return [*needed, *(HostCommand(group, command) for command in commands), *self._settled_outputs(group, run)]
 
     def _needs_reset(self, run: GroupController, now: float, wall_s: float) -> str:
@@ -270,8 +270,8 @@ class GroupOwner:
 
     def _unreported_host(self, spec: ResourceSpec) -> str:
         """Return the name of the resource's dedicated host process if its first report is still missing, or ""."""
-        own = dedicated_host_of(spec)
-        needed = host_of(spec) != SHARED_HOST or own in self.dedicated_hosts
+        own = dedicated_host_name(spec)
+        needed = resource_host_name(spec) != SHARED_HOST_NAME or own in self.dedicated_hosts
         return own if needed and not self.dedicated_hosts.get(own, False) else ""
 
     def _report(self, group: str, status: GroupStatus, now: float, *, transient: bool) -> None:
@@ -314,7 +314,7 @@ class GroupOwner:
         if online == (group in self._online):
             return []
         (self._online.add if online else self._online.discard)(group)
-        return [GroupSettled(group, online)]
+        return [GroupStateChanged(group, online)]
 
     def prepare(self, group: str) -> list[Output]:
         """Notify the resource hosts that a group may soon start here, so that they can prepare.
@@ -331,7 +331,7 @@ class GroupOwner:
         if self._prepared.get(group) == trigger or not self._may_move_here(known.record, group, suspected=suspected):
             return []
         self._prepared[group] = trigger
-        return [Prepare(group)]
+        return [PrepareGroup(group)]
 
     def _may_move_here(self, assignment: Assignment, group: str, *, suspected: bool) -> bool:
         if assignment.phase == "stop" and assignment.to == self.node:
@@ -365,8 +365,8 @@ class GroupOwner:
             for group in self._pending_status:
                 self.due[group] = min(self.due.get(group, self._status_pause_until), self._status_pause_until)
             return None
-        self._status_pause_until = now + STATUS_INTERVAL_S
-        batch = dict(list(self._pending_status.items())[:STATUSES_PER_COMMIT])
+        self._status_pause_until = now + MIN_STATUS_WRITE_INTERVAL_S
+        batch = dict(list(self._pending_status.items())[:MAX_STATUSES_PER_COMMIT])
         self._status_sent = frozenset(batch)
         guards: list[Guard] = [KeyUnchanged(keys.member_key(self.node), me.revision)]
         for group in batch:

@@ -48,19 +48,24 @@ from quorate.model.resources.workload import (
     ResourceState,
 )
 from quorate.node.service.decisions.coordinator import Coordinator
-from quorate.node.service.decisions.group_owner import GroupOwner
-from quorate.node.service.decisions.node_status import report_lapses, report_paths, report_software, report_watchdog
-from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRequest
+from quorate.node.service.decisions.group_owner import LocalGroupManager
+from quorate.node.service.decisions.node_status import (
+    lapses_status_request,
+    paths_status_request,
+    software_status_request,
+    watchdog_status_request,
+)
+from quorate.node.service.decisions.outputs import Output, ReplicaCommand, StoreRequest
 
-IDLE_STEP_S: Final = 1.0
+MAX_STEP_INTERVAL_S: Final = 1.0
 """The maximum interval between two steps. Often nothing changes for hours."""
-TIMEOUT_FACTORS: Final = (1, 1, 2, 4)
+RETRY_TIMEOUT_FACTORS: Final = (1, 1, 2, 4)
 """The timeout multipliers for a transaction and its retries (decision 0269).
 
 An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
 
 
-class DaemonDecisions:
+class DaemonStateMachine:
     """The daemon's state machine for membership, group placement and the local groups. It does no I/O.
 
     Feed it inputs, call `step`, execute what `take_outputs` returns, and wait until `deadline`. After a report from the
@@ -90,7 +95,7 @@ class DaemonDecisions:
         self._coordinator = Coordinator(node, self.view, wall_s)
         self._common_outage = SharedOutageTracker()
         self._resets = WatchdogTimers()
-        self._group_owner = GroupOwner(node, self.view, wall_s)
+        self._group_owner = LocalGroupManager(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
         self._own_lapses = LeaseExpiryTracker(node, self.view, received_packets)
         self._own_limits = SuspendLimitTracker(node, self.view)
@@ -161,7 +166,7 @@ class DaemonDecisions:
         purpose = request.purpose
         timeouts = self._timeouts.pop(purpose, 0)
         if isinstance(outcome, UnknownOutcome):
-            self._timeouts[purpose] = min(timeouts + 1, len(TIMEOUT_FACTORS) - 1)
+            self._timeouts[purpose] = min(timeouts + 1, len(RETRY_TIMEOUT_FACTORS) - 1)
         if isinstance(purpose, purposes.MembershipPurpose):
             renewal = self.membership.handle_outcome(request, outcome, now, self.view.authority)
             if renewal is not None:
@@ -325,7 +330,7 @@ class DaemonDecisions:
         for request in step.requests:
             self._send(request)
         leads = self.membership.is_coordinator(self.view.authority, report)
-        touched = self._touched(now, newly_leading=leads and not self._was_coordinator)
+        touched = self._groups_to_check(now, newly_leading=leads and not self._was_coordinator)
         self._was_coordinator = leads
         self._next_reset_at = None
         if not leads:
@@ -379,10 +384,10 @@ class DaemonDecisions:
             and not (report.silent or report.is_ending or self.membership.leaving or self.membership.is_giving_up)
             and not self._group_owner.all_offline_requested
             and not any(one.suspended and not one.silent for one in report.heard)
-            and all(map(self._is_calm, {*authority.listed, *authority.members, *authority.joins}))
+            and all(map(self._needs_no_action_for, {*authority.listed, *authority.members, *authority.joins}))
         )
 
-    def _is_calm(self, node: int) -> bool:
+    def _needs_no_action_for(self, node: int) -> bool:
         """Return True if `node`'s membership needs no action here. Only the coordinator admits or expels peers."""
         authority = self.view.authority
         if authority.coordinator and len({self.node, node, authority.coordinator.record.node}) == 3:
@@ -390,7 +395,7 @@ class DaemonDecisions:
         known = authority.members.get(node)
         return bool(known and known.record.state == "up" and not known.record.suspicion and node not in authority.joins)
 
-    def _touched(self, now: float, *, newly_leading: bool) -> set[str]:
+    def _groups_to_check(self, now: float, *, newly_leading: bool) -> set[str]:
         everything = self.view.all_dirty or newly_leading
         touched = set(self.view.groups) | set(self._group_owner.runs) if everything else self.view.dirty
         self.view.dirty, self.view.all_dirty = set(), False
@@ -427,16 +432,16 @@ class DaemonDecisions:
         paths = None
         if not self._paths_reported:  # paths are reported only after a new measurement, once a second
             not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
-            paths = report_paths(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
+            paths = paths_status_request(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
             if paths is None:
                 self._paths_due_at = 0.0
             elif not self._has_turn_for_paths(report, busy, now):
                 paths = None
         for request in (
-            report_software(self.view, self.node, self.membership.software),
-            report_watchdog(self.view, self.node, incarnation, armed_s),
-            report_lapses(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
+            software_status_request(self.view, self.node, self.membership.software),
+            watchdog_status_request(self.view, self.node, incarnation, armed_s),
+            lapses_status_request(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
             paths,
         ):
             if request is not None and request.purpose not in busy:
@@ -465,7 +470,7 @@ class DaemonDecisions:
             if replicated_resource(self.view, group) is not None and (until := self._replicas.reconnect_deadline(now)):
                 self._group_owner.due[group] = min(until, self._group_owner.due.get(group, until))
             for wanted in self._replicas.step(group, now, incarnation, busy) if up and lease_valid else ():
-                if isinstance(wanted, ReplicaOrder):
+                if isinstance(wanted, ReplicaCommand):
                     self._outputs.append(wanted)
                 else:
                     self._send(wanted)
@@ -488,7 +493,7 @@ class DaemonDecisions:
         self._next_id += 1
         self._requests[self._next_id] = request
         is_urgent = request.purpose != purposes.ReportNode("paths")
-        factor = TIMEOUT_FACTORS[self._timeouts.get(request.purpose, 0) if is_urgent else -1]
+        factor = RETRY_TIMEOUT_FACTORS[self._timeouts.get(request.purpose, 0) if is_urgent else -1]
         self._outputs.append(StoreRequest(self._next_id, request, factor))
 
     def take_outputs(self) -> list[Output]:

@@ -22,23 +22,23 @@ from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 
-def report_software(view: ClusterView, node: int, ours: SoftwareInfo) -> CommitRequest | None:
+def software_status_request(view: ClusterView, node: int, ours: SoftwareInfo) -> CommitRequest | None:
     """Build the transaction that publishes this node's software versions, or None if none is needed."""
     return _status_request(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
 
 
-def report_watchdog(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
+def watchdog_status_request(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
     """Build the transaction that publishes this node's watchdog timeout, or None if unarmed or unchanged."""
     ours = WatchdogStatus(incarnation=incarnation, timeout_s=armed_s)
     return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
 
-def report_lapses(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:
+def lapses_status_request(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:
     """Build the transaction that publishes this node's lease expiries and stalls, or None if unchanged."""
     return _status_request(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
 
-def report_paths(
+def paths_status_request(
     view: ClusterView,
     node: int,
     paths: Sequence[PathState],

@@ -19,7 +19,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.workload import Assignment, ResourceSpec
 from quorate.wire.host_names import OWN_PREFIX
 
-SHARED_HOST = "shared"
+SHARED_HOST_NAME = "shared"
 """The name of the resource host that resources share by default."""
 
 
@@ -39,7 +39,7 @@ class HostCommand(LocalValue):
     command: Command
 
 
-class ReplicaOrder(LocalValue):
+class ReplicaCommand(LocalValue):
     """A command for the local replica of a replicated resource, to be sent to its resource host process."""
 
     spec: ResourceSpec
@@ -57,19 +57,19 @@ class ReplicaOrder(LocalValue):
     """For a step that changes the primary's setting, the number that identifies its confirmation."""
 
 
-class Prepare(LocalValue):
+class PrepareGroup(LocalValue):
     """A hint for the resource hosts that a group may soon start on this node."""
 
     group: str
 
 
-class NeedHost(LocalValue):
+class ConnectToHost(LocalValue):
     """A request that the daemon connect to a single-resource host process that has not reported yet."""
 
     host: str
 
 
-class GroupSettled(LocalValue):
+class GroupStateChanged(LocalValue):
     """An event: a group on this node has reached its desired state (`online` is True), or has left it."""
 
     group: str
@@ -88,20 +88,20 @@ Output = (
     | SuspendLimits
     | StoreRequest
     | HostCommand
-    | ReplicaOrder
-    | Prepare
-    | NeedHost
-    | GroupSettled
+    | ReplicaCommand
+    | PrepareGroup
+    | ConnectToHost
+    | GroupStateChanged
     | RuleLogEntry
     | AssignmentDecided
 )
 
 
-def host_of(spec: ResourceSpec) -> str:
+def resource_host_name(spec: ResourceSpec) -> str:
     """Return the name of the resource host process in which a resource runs."""
-    return dedicated_host_of(spec) if spec.separate_monitor else SHARED_HOST
+    return dedicated_host_name(spec) if spec.separate_monitor else SHARED_HOST_NAME
 
 
-def dedicated_host_of(spec: ResourceSpec) -> str:
+def dedicated_host_name(spec: ResourceSpec) -> str:
     """Return the name of the separate host process that this resource gets if `separate_monitor` is set."""
     return f"{OWN_PREFIX}{spec.id[:8]}"

@@ -48,9 +48,9 @@ from quorate.model.resources.replication import (
     ReplicationRecord,
 )
 from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
-from quorate.node.service.decisions.outputs import ReplicaOrder
+from quorate.node.service.decisions.outputs import ReplicaCommand
 
-REPORT_INTERVAL_S: Final = 5.0
+POSITION_REPORT_INTERVAL_S: Final = 5.0
 """Seconds between reports of a position that nobody waits for. They reveal lag and outdated disks."""
 RECONNECT_GRACE_S: Final = 10.0
 """Seconds after a suspension in which a primary drops no replica: their connections have timed out meanwhile."""
@@ -130,7 +130,7 @@ class ReplicaManager:
 
     def step(
         self, group: str, now: float, incarnation: str, busy: frozenset[purposes.Purpose]
-    ) -> Iterator[ReplicaOrder | CommitRequest]:
+    ) -> Iterator[ReplicaCommand | CommitRequest]:
         """Reconcile a group's local replicas: yield commands for their resource hosts, and etcd transactions."""
         assignment = self._view.assignments.get(group)
         for spec in self._view.resources_of.get(group, {}).values():
@@ -142,15 +142,15 @@ class ReplicaManager:
                 self.forget(frozenset({spec.id}))
                 self._steps[spec.id] = CloseReplica()
                 if state is not None and not is_closed:
-                    yield ReplicaOrder(spec, CloseReplica())
+                    yield ReplicaCommand(spec, CloseReplica())
                 continue
             if state is None:
                 if not isinstance(self._steps.get(spec.id), OpenReplica):
                     self._steps[spec.id] = OpenReplica()
-                    yield ReplicaOrder(spec, OpenReplica())
+                    yield ReplicaCommand(spec, OpenReplica())
                 continue
             written = purposes.ReportReplica(spec.id) in busy
-            for wanted in self._wanted(spec, assignment.record, state, incarnation, now):
+            for wanted in self._next_actions(spec, assignment.record, state, incarnation, now):
                 match wanted:
                     case ReplicationRecord() if not written:
                         written = True
@@ -161,10 +161,10 @@ class ReplicaManager:
                         last, _ = self._orders.get(spec.id, (0, setting))
                         number = max(last + 1, int(now * 1000))  # higher than those of a previous daemon
                         self._orders[spec.id], self._steps[spec.id] = (number, setting), wanted
-                        yield ReplicaOrder(spec, wanted, number)
+                        yield ReplicaCommand(spec, wanted, number)
                     case _ if self._steps.get(spec.id) != wanted:
                         self._steps[spec.id] = wanted
-                        yield ReplicaOrder(spec, wanted)
+                        yield ReplicaCommand(spec, wanted)
                     case _:
                         pass
             # A stopped primary's last position is written immediately, so that rolled-back data is always noticed.
@@ -174,7 +174,7 @@ class ReplicaManager:
             if request is not None and not written:
                 yield request
 
-    def _wanted(
+    def _next_actions(
         self, spec: ResourceSpec, assignment: Assignment, state: ReplicaState, incarnation: str, now: float
     ) -> Iterator[
         ReplicationRecord
@@ -379,7 +379,7 @@ class ReplicaManager:
         member = self._view.authority.members.get(self._node)
         if member is None or (known is not None and known.record == status):
             return None
-        early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
+        early = now - self._reported_at.get(spec.id, 0.0) < POSITION_REPORT_INTERVAL_S
         if (
             known is not None
             and early
