@@ -25,7 +25,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
-from quorate.output.actions import consequences
+from quorate.output.actions import action_effects
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.schema.changes import PropertyChange
 from quorate.schema.groups import NewGroup
@@ -78,17 +78,17 @@ async def test_preview_says_how_long_a_group_is_away_if_that_is_known(world: Nod
 
     unknown = await preview(world, drain)
     assert [step.away_ms for step in unknown.steps] == [0, 0, 0]
-    assert "away" not in str((preview_page(unknown), consequences(unknown)))
+    assert "away" not in str((preview_page(unknown), action_effects(unknown)))
     await report_durations(world, 1800, 450)
     known = await preview(world, drain)
     assert [step.away_ms for step in known.steps] == [2250, 0, 0]
     assert "moves from node1 to node2, and is away for about 2.2 s" in str(preview_page(known))
-    assert consequences(known).rows[0].goes == "moves to node2"
-    assert ("Interruption", "about 2.2 s, as last time") in consequences(known).facts
+    assert action_effects(known).rows[0].effect == "moves to node2"
+    assert ("Interruption", "about 2.2 s, as last time") in action_effects(known).details
     restart = await preview(world, lambda v, o: fail_resource(v, "site", o))
     assert "site comes online on node1 after about 2.2 s" in str(preview_page(restart))
-    assert consequences(restart).rows[0].goes == "restarts"
-    assert ("Interruption", "about 2.2 s, as last time") in consequences(restart).facts
+    assert action_effects(restart).rows[0].effect == "restarts"
+    assert ("Interruption", "about 2.2 s, as last time") in action_effects(restart).details
 
 
 async def test_preview_still_holds_after_other_measurements(world: NodeInMemory, tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from in_memory.command_line import CommandLine
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.replication import ReplicaStatus
-from quorate.output.service_templates import TEMPLATES, Template, equivalent_command
+from quorate.output.service_templates import SERVICE_TEMPLATES, ServiceTemplate, equivalent_command
 
 ANSWERS = {
     "name": "web",
@@ -52,9 +52,9 @@ def leave_one_node_up(line: CommandLine) -> None:
         line.do(line.world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))))
 
 
-@pytest.mark.parametrize("template", [one for one in TEMPLATES if one.key != "agent"], ids=lambda one: one.key)
+@pytest.mark.parametrize("template", [one for one in SERVICE_TEMPLATES if one.key != "agent"], ids=lambda one: one.key)
 def test_command_that_the_console_shows_makes_the_same_service(
-    line: CommandLine, template: Template, tmp_path: Path
+    line: CommandLine, template: ServiceTemplate, tmp_path: Path
 ) -> None:
     if template.key == "vm":
         leave_one_node_up(line)

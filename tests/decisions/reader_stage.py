@@ -39,7 +39,7 @@ from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, 
 from quorate.model.resources.workload import ResourceFlags
 from quorate.node.tasks.alerts import build_alert_message
 from quorate.output.render import plain_lines
-from quorate.output.views import page_of
+from quorate.output.views import to_page
 from quorate.runtime.overriding import override
 
 WRITE_S: Final = 0.02
@@ -419,4 +419,4 @@ class ReaderStage(GroupStage):
 
 
 def _lines(answer: Value) -> list[str]:
-    return plain_lines(page_of(answer))
+    return plain_lines(to_page(answer))

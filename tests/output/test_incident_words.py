@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.output.incidents import headline, outcome
+from quorate.output.incidents import incident_headline, incident_outcome
 from quorate.schema.incidents import IncidentLine
 
 
@@ -16,4 +16,4 @@ def test_reason_of_a_failure_is_no_part_of_headline_or_outcome(reason: str) -> N
     line = IncidentLine(
         id="1", at="", cause="", nodes=("n3",), duration_ms=1, has_recovered=True, groups=1, sentence=sentence
     )
-    assert (headline(line), outcome(line)) == ("resource db failed on n3", "group db is online on n1")
+    assert (incident_headline(line), incident_outcome(line)) == ("resource db failed on n3", "group db is online on n1")

@@ -13,8 +13,8 @@ from in_memory.console_browser import Browser, add_past, browser
 from named_commands import fault_of, in_console
 
 from quorate.control.cluster.fence_devices import create_device
-from quorate.output.actions import ACTIONS, OVERRIDE, command_line
-from quorate.output.service_templates import TEMPLATES
+from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, command_line
+from quorate.output.service_templates import SERVICE_TEMPLATES
 from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console
 from quorate.web.pages.drills import KINDS
@@ -29,7 +29,7 @@ DIALOGS = (
     *("/cluster/resume-failover", "/cluster/end-maintenance", "/several/stop?group=web", "/drills/01B/stop"),
     *("/settings/group/web/priority", "/settings/cluster/all/several", "/settings/node/node1/several"),
     *("/groups/web/add", "/groups/web/add?type=ip_address", "/resources/web%2Fsite/change", "/make/quorum/witness"),
-    *(f"/make/service?step=2&name=shop&template={one.key}" for one in TEMPLATES),
+    *(f"/make/service?step=2&name=shop&template={one.key}" for one in SERVICE_TEMPLATES),
     *(f"/drills/begin/{kind}" for kind in KINDS),
     *(f"/{kind}/{NAMES[kind]}/{verb}" for kind, verb in ACTIONS),
 )
@@ -68,7 +68,7 @@ def test_command_line_accepts_each_choice_of_an_act_and_of_the_quorum() -> None:
     lines = [quorum_dialog("", choice, {}).command for choice in QUORUM_CHOICES]
     for (kind, verb), action in ACTIONS.items():
         choices = action.choices(("node1", "node3"))
-        form = {"reason": "a test", OVERRIDE: action.override} | {one.name: one.values[0][0] for one in choices}
+        form = {"reason": "a test", OVERRIDE_FIELD: action.override} | {one.name: one.values[0][0] for one in choices}
         forms = [form, *(form | {one.name: value} for one in choices for value, _ in one.values)]
         lines += [command_line(kind, "web", verb, action, one) for one in forms]
     assert {line: fault for line in lines if (fault := fault_of(line.removeprefix("quorate ")))} == {}

@@ -27,7 +27,7 @@ from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.workload import ResourceFlags, ResourceStatus
 from quorate.node.config.paths import FilePaths
-from quorate.output.service_templates import TEMPLATES, resources_of
+from quorate.output.service_templates import SERVICE_TEMPLATES, service_resources
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.schema.tokens import TokenRequest
 from quorate.web.sign_in_pages import COOKIE
@@ -574,8 +574,8 @@ async def test_dialogs_end_a_drill_a_receiver_a_token_and_a_session(browser: Bro
 def test_assistant_lets_a_unit_depend_on_its_disk_and_its_address() -> None:
     answers = {"name": "db", "type": "nginx", "address": "192.0.2.7/24", "device": "/dev/sdb", "mount_point": "/srv"}
     made = {
-        one.key: [(new.type, new.depends_on) for new in resources_of({**answers, "template": one.key})]
-        for one in TEMPLATES
+        one.key: [(new.type, new.depends_on) for new in service_resources({**answers, "template": one.key})]
+        for one in SERVICE_TEMPLATES
     }
     assert made["unit"] == [("ip_address", ""), ("systemd:nginx", "[address]")]
     assert made["disk"] == [("file_system", ""), ("ip_address", ""), ("systemd:nginx", "[disk] and [address]")]

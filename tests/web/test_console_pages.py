@@ -35,7 +35,7 @@ from quorate.model.resources.replication import (
 )
 from quorate.model.resources.workload import GroupSpec, ResourceStatus
 from quorate.output.render import plain_lines
-from quorate.output.views import page_of
+from quorate.output.views import to_page
 from quorate.schema.resources import ResourceChange
 from quorate.web.pages.pagination import MAX_ROWS
 
@@ -143,7 +143,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     assert "ago, never verified." in page
     assert "<td>2 KiB, 3 s</td><td>needs a restart for port</td>" in page
     for shown in (show_group(world, "web"), explain_group_view(world, "web")):
-        text = "\n".join(plain_lines(page_of(shown)))
+        text = "\n".join(plain_lines(to_page(shown)))
         assert "each change is on node1 and on node2 before it is acknowledged" in text
         assert re.search("node1 +primary\n +node2 +complete", text), text
 

@@ -19,7 +19,7 @@ from loop_clock import leap
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import PROPERTY_SCHEMAS
-from quorate.output.service_templates import TEMPLATES
+from quorate.output.service_templates import SERVICE_TEMPLATES
 from quorate.ports.worker import by_reference
 from quorate.schema.support import ResourceLog, ResourceLogRequest
 from quorate.web.pages.remedies import remedy_of
@@ -276,7 +276,9 @@ async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Brow
 @pytest.mark.parametrize("step", ["2", "3", "4"])
 async def test_assistant_never_shows_a_password_and_no_browser_may_keep_it(admin: Browser, step: str) -> None:
     own = (await admin.form("/groups/web/move"))["own_text"]
-    secrets = [(template.key, one.name) for template in TEMPLATES for one in template.questions if one.is_secret]
+    secrets = [
+        (template.key, one.name) for template in SERVICE_TEMPLATES for one in template.questions if one.is_secret
+    ]
     assert secrets
     for template, name in secrets:
         given = {"own_text": own, "template": template, "name": "cache", name: "hush-hush-hush", "step": step}

@@ -56,10 +56,10 @@ def check_text_list_size(path: str, view: ClusterView, limit: int | None) -> Non
 def render_text(value: Value, width: int) -> bytes:
     """Render an API response as CLI text. Raises Refused if it has no text form or is too long."""
     from quorate.output.render import colored_text, plain_lines
-    from quorate.output.views import UnsupportedView, page_of
+    from quorate.output.views import UnsupportedView, to_page
 
     try:
-        page = page_of(value)
+        page = to_page(value)
     except UnsupportedView:
         raise Refused([error("view_without_text", where="accept")]) from None
     text = "".join(f"{line}\n" for line in plain_lines(page))

@@ -117,9 +117,9 @@ class Session:
         elif make_page is not None:
             print_page(make_page(value))
         else:
-            from quorate.output.views import page_of
+            from quorate.output.views import to_page
 
-            print_page(page_of(value))
+            print_page(to_page(value))
 
     def print_json(self, value: object) -> None:
         """Print a value as JSON with every field."""

@@ -14,19 +14,19 @@ from quorate.model.base import LocalValue
 from quorate.model.text.formatting import format_duration_ms, pluralize
 from quorate.schema.previews import Preview, StepView
 
-Kind = Literal["groups", "nodes", "resources"]
+ObjectKind = Literal["groups", "nodes", "resources"]
 Role = Literal["operator", "administrator"]
 Form = Mapping[str, str]
 _IGNORE_LOCKED: Final = {"ignore_locked": "true"}
-OVERRIDE: Final = "override"
+OVERRIDE_FIELD: Final = "override"
 """The name of the form field that forces an action past a safety check."""
 
 
-class Choice(LocalValue):
+class ChoiceField(LocalValue):
     """A dialog field with a fixed list of values."""
 
     name: str
-    words: str
+    label: str
     values: tuple[tuple[str, str], ...]
     """Each value with its label. The first is the default."""
 
@@ -38,7 +38,7 @@ class Action(LocalValue):
     """The button's label, such as `Stop {}`. The object's name replaces `{}`."""
     note: str = ""
     """Additional information for the user."""
-    choices: Callable[[tuple[str, ...]], tuple[Choice, ...]] = lambda _: ()
+    choices: Callable[[tuple[str, ...]], tuple[ChoiceField, ...]] = lambda _: ()
     """Returns the dialog's fields, given the cluster's other nodes."""
     body: Callable[[Form], dict[str, object]] = lambda _: {}
     """Returns the request body. The form also holds the object's name, as `object`."""
@@ -57,7 +57,7 @@ class Action(LocalValue):
     role: Role = "operator"
     """The role that the action requires."""
     method: str = "POST"
-    ends_object: bool = False
+    deletes_object: bool = False
     """True if the action deletes the object."""
     is_irreversible: bool = False
     """True if the action is irreversible, so the user must type the object's name to confirm."""
@@ -71,25 +71,25 @@ class Action(LocalValue):
     """The action that undoes this one."""
     is_in_menus: bool = True
     """False if the action is only offered as a suggested fix for a problem."""
-    short: str = ""
+    short_label: str = ""
     """The menu label, if it is not simply the title without the name."""
 
     @property
     def menu_label(self) -> str:
         """Return the label in the object's menu."""
-        return self.short or self.title.replace(" {}", "").removesuffix(" of")
+        return self.short_label or self.title.replace(" {}", "").removesuffix(" of")
 
 
-def _target(words: str) -> Callable[[tuple[str, ...]], tuple[Choice, ...]]:
-    return lambda nodes: (Choice("to", words, (("", "the best node"), *((node, node) for node in nodes))),)
+def _target(words: str) -> Callable[[tuple[str, ...]], tuple[ChoiceField, ...]]:
+    return lambda nodes: (ChoiceField("to", words, (("", "the best node"), *((node, node) for node in nodes))),)
 
 
-_HOURS: Final = Choice(
+_HOURS: Final = ChoiceField(
     "for_s", "It ends", (("3600", "after 1 hour"), ("14400", "after 4 hours"), ("0", "when somebody ends it"))
 )
 
 
-_QUEUE: Final = Choice(
+_QUEUE: Final = ChoiceField(
     "queue", "If it cannot move", (("", "do nothing"), ("yes", "wait until it can move, and move it then"))
 )
 
@@ -119,7 +119,7 @@ def _end_of_maintenance(what: str) -> Action:
     )
 
 
-ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
+ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
     ("groups", "move"): Action(
         "Move {}",
         choices=lambda nodes: (*_target("Move the group to")(nodes), _QUEUE),
@@ -160,7 +160,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         command="delete --stop",
         role="administrator",
         waits=False,
-        ends_object=True,
+        deletes_object=True,
         is_irreversible=True,
     ),
     ("nodes", "drain"): Action(
@@ -177,7 +177,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ("nodes", "resume"): Action(
         "Resume {}",
         choices=lambda _: (
-            Choice(
+            ChoiceField(
                 "failback",
                 "Groups that a drain has moved away",
                 (("policy", "return if their settings say so"), ("immediate", "return now")),
@@ -208,7 +208,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         "Its groups start on other nodes immediately. If the machine still runs, they run twice, and data can be "
         "destroyed. So look at the machine, or pull its plug.",
         body=lambda form: {"name": form.get("object", "")},
-        short="Confirm that it is off",
+        short_label="Confirm that it is off",
         waits=False,
         is_irreversible=True,
     ),
@@ -222,10 +222,10 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ("nodes", "evict"): Action(
         "Evict {}",
         "The node leaves the cluster permanently. To come back, it must join again.",
-        body=lambda form: {"force": bool(form.get(OVERRIDE))},
+        body=lambda form: {"force": bool(form.get(OVERRIDE_FIELD))},
         override="--force",
         role="administrator",
-        ends_object=True,
+        deletes_object=True,
         is_irreversible=True,
     ),
     ("resources", "start"): Action(
@@ -257,60 +257,60 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         role="administrator",
         method="DELETE",
         waits=False,
-        ends_object=True,
+        deletes_object=True,
     ),
 }
 
 
-def menu_actions(kind: Kind) -> tuple[tuple[str, str], ...]:
+def menu_actions(kind: ObjectKind) -> tuple[tuple[str, str], ...]:
     """Return the verb and menu label of each action on this kind of object."""
     return tuple(
         (verb, action.menu_label) for (own, verb), action in ACTIONS.items() if own == kind and action.is_in_menus
     )
 
 
-def action_path(kind: Kind, name: str, verb: str) -> tuple[str, ...]:
+def action_path(kind: ObjectKind, name: str, verb: str) -> tuple[str, ...]:
     """Return the segments of the action's API path, after `/v1`."""
     action = ACTIONS[kind, verb]
     return (kind, name) if action.method == "DELETE" else (kind, name, action.route or verb)
 
 
-def command_line(kind: Kind, name: str, verb: str, action: Action, form: Form) -> str:
+def command_line(kind: ObjectKind, name: str, verb: str, action: Action, form: Form) -> str:
     """Return the CLI command that is equivalent to running an action with these form values."""
     reason = ("--reason", form["reason"]) if form.get("reason") else ()
     wait = ("--wait",) if action.waits else ()
-    override = (action.override,) if form.get(OVERRIDE) else ()
+    override = (action.override,) if form.get(OVERRIDE_FIELD) else ()
     command = ("quorate", kind[:-1], *(action.command or verb).split(), name)
     return shlex.join((*command, *action.options(form), *override, *reason, *wait))
 
 
-class Consequence(LocalValue):
+class GroupEffect(LocalValue):
     """The predicted effect of an action on one group."""
 
     group: str
-    goes: str
+    effect: str
     why: str
     is_bad: bool = False
 
 
-class Consequences(LocalValue):
+class ActionEffects(LocalValue):
     """The predicted effects of an action, worst first."""
 
     summary: str
     is_bad: bool
-    rows: tuple[Consequence, ...]
-    facts: tuple[tuple[str, str], ...]
+    rows: tuple[GroupEffect, ...]
+    details: tuple[tuple[str, str], ...]
 
 
-def consequences(preview: Preview, groups: int = 0) -> Consequences:
+def action_effects(preview: Preview, groups: int = 0) -> ActionEffects:
     """Return the effects of an action, from the cluster's preview.
 
     `groups` is the total number of groups, used to count the unaffected ones. 0 means unknown.
     """
     offline = [
-        Consequence(one.group, "not served", "; ".join(one.why), True) for one in preview.unserved if not one.before
+        GroupEffect(one.group, "not served", "; ".join(one.why), True) for one in preview.unserved if not one.before
     ]
-    waiting = [Consequence(one.group, "stays", "; ".join(one.why), True) for one in preview.waiting]
+    waiting = [GroupEffect(one.group, "stays", "; ".join(one.why), True) for one in preview.waiting]
     steps = dict[str, list[StepView]]()
     for step in preview.steps:
         if step.anyway:
@@ -332,31 +332,31 @@ def consequences(preview: Preview, groups: int = 0) -> Consequences:
         facts.append(("Under way anyway", f"{pluralize(len(anyway), 'other group')} will move, start or stop"))
     if not preview.settled:
         facts.append(("Not all steps", "more would follow"))
-    return Consequences(_summary(preview, rows, offline, waiting), bool(worst), tuple(rows), tuple(facts))
+    return ActionEffects(_summary(preview, rows, offline, waiting), bool(worst), tuple(rows), tuple(facts))
 
 
-def _consequence(group: str, steps: list[StepView]) -> Consequence:
+def _consequence(group: str, steps: list[StepView]) -> GroupEffect:
     moves = [step for step in steps if step.what in {"move", "place"}]
     # A decision's reasons are more informative than its cause, and the first reason matters most.
     reasons = [reason.text for step in moves or steps for reason in step.reason_data[:1]]
     why = "; ".join(dict.fromkeys(reasons or [reason for step in steps for reason in step.why]))
     if moves:
         verb = "moves to" if any(step.source for step in moves) else "starts on"
-        return Consequence(group, f"{verb} {moves[-1].target}", why)
+        return GroupEffect(group, f"{verb} {moves[-1].target}", why)
     kinds = [step.what for step in steps]
     if "stop" in kinds and "start" in kinds:
-        return Consequence(group, "restarts", why)
+        return GroupEffect(group, "restarts", why)
     words = {"stop": "goes offline", "start": "comes online", "hold": "is put on hold"}
-    return Consequence(group, words.get(kinds[-1], "stays"), why, kinds[-1] == "hold")
+    return GroupEffect(group, words.get(kinds[-1], "stays"), why, kinds[-1] == "hold")
 
 
-def _summary(preview: Preview, rows: list[Consequence], offline: list[Consequence], waiting: list[Consequence]) -> str:
+def _summary(preview: Preview, rows: list[GroupEffect], offline: list[GroupEffect], waiting: list[GroupEffect]) -> str:
     if not preview.has_changes:
         return "Nothing changes: it is so already."
     if not preview.keeps_majority:
         return "The cluster would lose its majority, and could decide nothing any more."
     if len(rows) == 1 and not offline:
-        return f"{rows[0].group} {rows[0].goes}."
+        return f"{rows[0].group} {rows[0].effect}."
     found = list[str]()
     if offline:
         found.append(f"{pluralize(len(offline), 'group')} would not be served")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.output.page import Page, Section, Table
-from quorate.output.times import plain_time
+from quorate.output.times import format_utc_time
 from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest, AlertView
 
 
@@ -11,7 +11,7 @@ def receivers_page(found: AlertReceiverList) -> Page:
     """Format the list of alert receivers."""
     if not found.receivers:
         return Page((Section(sentences=("nobody is told about problems",)),))
-    rows = tuple((one.name, one.way, target_of(one), *_filters(one)) for one in found.receivers)
+    rows = tuple((one.name, one.way, receiver_target(one), *_filters(one)) for one in found.receivers)
     return Page((Section(table=Table(("receiver", "way", "target", "from severity", "kinds"), rows)),))
 
 
@@ -21,7 +21,7 @@ def _filters(receiver: AlertReceiverView) -> tuple[str, str]:
     return receiver.severity, ", ".join(receiver.kinds) or "all"
 
 
-def target_of(receiver: AlertReceiverView) -> str:
+def receiver_target(receiver: AlertReceiverView) -> str:
     """Return an alert receiver's address or program, or a placeholder if that is a secret."""
     return receiver.target or "(secret)"
 
@@ -30,12 +30,12 @@ def receiver_page(found: AlertReceiverView) -> Page:
     """Format the details of one alert receiver."""
     details = (
         ("receiver", found.name),
-        (found.way, target_of(found)),
+        (found.way, receiver_target(found)),
         *zip(("from severity", "kinds"), _filters(found), strict=True),
         *((name, value) for name in ("server", "sender", "user") if (value := getattr(found, name))),
         *((name, "(missing)" if name in found.secrets_missing else "(set)") for name in found.secrets),
     )
-    return Page((Section(facts=details),))
+    return Page((Section(details=details),))
 
 
 def alerts_page(found: AlertList) -> Page:
@@ -43,7 +43,13 @@ def alerts_page(found: AlertList) -> Page:
     if not found.alerts:
         return Page((Section(sentences=("there were no alerts yet",)),))
     rows = tuple(
-        (plain_time(one.began_at), plain_time(one.ended_at) or "-", one.severity, one.what, deliveries_text(one) or "-")
+        (
+            format_utc_time(one.began_at),
+            format_utc_time(one.ended_at) or "-",
+            one.severity,
+            one.what,
+            deliveries_text(one) or "-",
+        )
         for one in found.alerts
     )
     return Page((Section(table=Table(("began (UTC)", "ended", "severity", "alert", "receivers"), rows)),))

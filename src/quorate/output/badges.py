@@ -10,12 +10,12 @@ Badge = tuple[str, str]
 """A state as shown to users: the name of an icon, and a text label."""
 
 
-def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_old: bool = False) -> Badge:
+def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_stale: bool = False) -> Badge:
     """Return the badge for a group's state.
 
-    `at_risk` means that one node failure would take the group offline. `is_old` means that the state may be stale.
+    `at_risk` means that one node failure would take the group offline. `is_stale` means that the state may be stale.
     """
-    if is_old and state != "suspended":  # a node knows this state without the store
+    if is_stale and state != "suspended":  # a node knows this state without the store
         return "old", f"was {humanize_identifier(state)}"
     match state:
         case "online":

@@ -7,20 +7,20 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.text.formatting import humanize_identifier
-from quorate.output.incidents import headline, outcome
-from quorate.output.times import Clock
+from quorate.output.incidents import incident_headline, incident_outcome
+from quorate.output.times import DisplayClock
 from quorate.schema.history import PastChange, PastChanges
 from quorate.schema.incidents import IncidentLine
 
-MAX_LATEST: Final = 6
+MAX_RECENT_ENTRIES: Final = 6
 
 
-class ChangeLine(LocalValue):
+class ActivityEntry(LocalValue):
     """A one-line summary of a configuration change or an incident, for lists of recent activity."""
 
     at: str
     what: str
-    more: str
+    details: str
     link: str
 
 
@@ -82,7 +82,7 @@ def _action_text(record: AuditRecord) -> str:
     return verb.replace("{}", name) if "{}" in verb else f"{verb} {name}"
 
 
-def change_line(clock: Clock, change: PastChange) -> ChangeLine:
+def change_entry(clock: DisplayClock, change: PastChange) -> ActivityEntry:
     """Format an entry of the configuration history as one line."""
     record = change.record
     what = f"{record.author or 'The cluster'} {_action_text(record)}"
@@ -92,10 +92,10 @@ def change_line(clock: Clock, change: PastChange) -> ChangeLine:
         what = f"{record.author}: {record.object_name}"
     values = record.detail if record.verb.startswith(("set", "change")) else ""
     more = "; ".join(filter(None, (values, record.reason, change.result)))
-    return ChangeLine(clock.when(record.at), what, more or record.detail, f"/changes/{change.revision}")
+    return ActivityEntry(clock.when(record.at), what, more or record.detail, f"/changes/{change.revision}")
 
 
-def taken_offline_text(clock: Clock, changes: PastChanges, group: str) -> str:
+def taken_offline_text(clock: DisplayClock, changes: PastChanges, group: str) -> str:
     """Return who took a group offline and when, such as `taken offline by ann, 14:02`.
 
     Return "" if the changes do not show it, or if the group was brought online later.
@@ -111,18 +111,20 @@ def taken_offline_text(clock: Clock, changes: PastChanges, group: str) -> str:
     return ""
 
 
-def change_lines(clock: Clock, changes: PastChanges) -> tuple[ChangeLine, ...]:
+def change_entries(clock: DisplayClock, changes: PastChanges) -> tuple[ActivityEntry, ...]:
     """Format the entries of the configuration history as one line each."""
-    return tuple(change_line(clock, change) for change in changes.changes)
+    return tuple(change_entry(clock, change) for change in changes.changes)
 
 
-def latest_lines(clock: Clock, changes: PastChanges, incidents: tuple[IncidentLine, ...]) -> list[ChangeLine]:
+def recent_activity(
+    clock: DisplayClock, changes: PastChanges, incidents: tuple[IncidentLine, ...]
+) -> list[ActivityEntry]:
     """Return the latest changes and incidents, merged, newest first."""
-    found = [(one.record.at, change_line(clock, one)) for one in changes.changes]
-    found += [(one.at, incident_line(clock, one)) for one in incidents[:MAX_LATEST]]
-    return [line for _, line in sorted(found, key=lambda pair: pair[0], reverse=True)[:MAX_LATEST]]
+    found = [(one.record.at, change_entry(clock, one)) for one in changes.changes]
+    found += [(one.at, incident_entry(clock, one)) for one in incidents[:MAX_RECENT_ENTRIES]]
+    return [line for _, line in sorted(found, key=lambda pair: pair[0], reverse=True)[:MAX_RECENT_ENTRIES]]
 
 
-def incident_line(clock: Clock, one: IncidentLine) -> ChangeLine:
+def incident_entry(clock: DisplayClock, one: IncidentLine) -> ActivityEntry:
     """Format an incident as a one-line entry."""
-    return ChangeLine(clock.when(one.at), headline(one), outcome(one), f"/incidents/{one.id}")
+    return ActivityEntry(clock.when(one.at), incident_headline(one), incident_outcome(one), f"/incidents/{one.id}")

@@ -8,10 +8,10 @@ from typing import Final
 from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import pluralize
 from quorate.output.page import Page, Section, Table
-from quorate.output.times import plain_time
+from quorate.output.times import format_utc_time
 from quorate.schema.checks import CheckList, CheckView
 
-MAX_NAMES: Final = 5
+MAX_LISTED_NODES: Final = 5
 """If more nodes have the same result, only their number is shown."""
 
 
@@ -21,7 +21,7 @@ def checks_table(found: CheckList) -> Table:
     for check in found.checks:
         for state, count in sorted(Counter(one.state for one in check.nodes).items()):
             same = [one for one in check.nodes if one.state == state]
-            nodes = ", ".join(one.node for one in same) if count <= MAX_NAMES else pluralize(count, "node")
+            nodes = ", ".join(one.node for one in same) if count <= MAX_LISTED_NODES else pluralize(count, "node")
             rows.append((check.name, state, nodes, same[0].problem or "-"))
     return Table(("check", "state", "nodes", "last error"), tuple(rows))
 
@@ -45,5 +45,5 @@ def check_page(found: CheckView) -> Page:
         ("passes again after", f"{format_amount(found.recovery_ms, 'ms')} without a failure"),
         ("needed by", ", ".join(found.groups) or "no group"),
     )
-    rows = tuple((one.node, one.state, plain_time(one.since) or "-", one.problem or "-") for one in found.nodes)
-    return Page((Section(facts=details), Section(table=Table(("node", "state", "since", "last error"), rows))))
+    rows = tuple((one.node, one.state, format_utc_time(one.since) or "-", one.problem or "-") for one in found.nodes)
+    return Page((Section(details=details), Section(table=Table(("node", "state", "since", "last error"), rows))))

@@ -10,26 +10,26 @@ from urllib.parse import urlsplit
 
 from quorate.model.base import LocalValue, replace
 from quorate.model.text.formatting import capitalize_sentence, join_names
-from quorate.output.incidents import headline
-from quorate.output.times import Clock
+from quorate.output.incidents import incident_headline
+from quorate.output.times import DisplayClock
 from quorate.schema.incidents import IncidentLine, IncidentList
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.schema.previews import Forecast, LossView
 
-LATE_S: Final = 3.0
-STALE_S: Final = 10.0
+LAGGING_DATA_AGE_S: Final = 3.0
+STALE_DATA_AGE_S: Final = 10.0
 """The age from which a page warns that its data is stale."""
-START_GRACE_S: Final = 10.0
+GROUP_START_GRACE_S: Final = 10.0
 """How long a newly assigned group is shown as starting before its new owner reports that state."""
-MAX_DOTS: Final = 9
+MAX_VOTER_DOTS: Final = 9
 """Maximum number of voters that are drawn as dots. More are shown as numbers."""
 
 
-class Indicator(LocalValue):
+class StatusIndicator(LocalValue):
     """A one-line status indicator: an icon, a text and a link to the details."""
 
-    sign: str
-    words: str
+    icon: str
+    text: str
     link: str = ""
     name: str = ""
     """The name of the object that precedes the text."""
@@ -42,7 +42,7 @@ class ClusterSummary(LocalValue):
     me: WhoAmI
     forecast: Forecast
     incidents: tuple[IncidentLine, ...]
-    clock: Clock
+    clock: DisplayClock
 
     @property
     def age_s(self) -> float:
@@ -50,7 +50,7 @@ class ClusterSummary(LocalValue):
         return self.me.as_of.age_s if self.me.as_of is not None else 0.0
 
     @property
-    def elsewhere(self) -> tuple[tuple[str, str], ...]:
+    def other_consoles(self) -> tuple[tuple[str, str], ...]:
         """Return the name and host of each other node, for links to its console."""
         hosts = [urlsplit(endpoint).hostname or "" for endpoint in self.me.endpoints]
         nodes = [(node.name, set(node.addresses.values())) for node in self.status.nodes if node.name != self.me.node]
@@ -58,48 +58,50 @@ class ClusterSummary(LocalValue):
         return tuple((name, f"[{host}]" if ":" in host else host) for name, host in found if host)
 
     @property
-    def is_old(self) -> bool:
+    def is_stale(self) -> bool:
         """Return True if the node has no majority, so the page's data is stale."""
         # Without a majority, lost voters are not recorded, but the cache ages.
-        timeout_s = LATE_S if self.me.lease_over else STALE_S
+        timeout_s = LAGGING_DATA_AGE_S if self.me.lease_over else STALE_DATA_AGE_S
         return self.age_s >= timeout_s or len(self.status.store.voters_up) < self.status.store.majority
 
     @property
     def freshness(self) -> str:
         """Return a label with the age of the cluster data and the node that served it."""
-        if self.age_s < LATE_S:
+        if self.age_s < LAGGING_DATA_AGE_S:
             return f"Live from {self.me.node}"
         return f"As of {self.age_s:.0f} s ago, from {self.me.node}"
 
     @property
-    def missing(self) -> int:
+    def down_group_count(self) -> int:
         """Return how many groups should be online but are not."""
-        return sum(not is_in_transition(group) for group in unserved_groups(self.status))
+        return sum(not is_in_transition(group) for group in unavailable_groups(self.status))
 
     @property
-    def answers(self) -> tuple[Indicator, ...]:
+    def indicators(self) -> tuple[StatusIndicator, ...]:
         """Return the status indicators for group availability, failover risk, failed checks and incidents."""
         risks = risk_indicator(self.forecast), checks_indicator(self.status)
         return tuple(
-            filter(None, (served_indicator(self.status), *risks, incident_indicator(self.incidents, self.clock)))
+            filter(None, (availability_indicator(self.status), *risks, incident_indicator(self.incidents, self.clock)))
         )
 
 
 def summarize(
-    status: ClusterStatus, me: WhoAmI, forecast: Forecast, incidents: IncidentList, clock: Clock
+    status: ClusterStatus, me: WhoAmI, forecast: Forecast, incidents: IncidentList, clock: DisplayClock
 ) -> ClusterSummary:
     """Combine the API responses that every console page needs."""
-    shown = replace(status, groups=tuple(for_display(group, clock) for group in status.groups))
+    shown = replace(status, groups=tuple(with_display_state(group, clock) for group in status.groups))
     return ClusterSummary(shown, me, forecast, incidents.incidents, clock)
 
 
-def for_display(group: GroupView, clock: Clock) -> GroupView:
+def with_display_state(group: GroupView, clock: DisplayClock) -> GroupView:
     """Return the group with the state `starting` if it was just assigned and its owner has not reported yet."""
-    is_new = group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < START_GRACE_S
+    is_new = (
+        group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < GROUP_START_GRACE_S
+    )
     return replace(group, state="starting") if is_new else group
 
 
-def is_served(group: GroupView) -> bool:
+def is_online_or_stopped(group: GroupView) -> bool:
     """Return True unless the group should be online but is not."""
     return group.desired_state == "offline" or group.state == "online"
 
@@ -109,30 +111,32 @@ def is_in_transition(group: GroupView) -> bool:
     return group.state in {"starting", "stopping"}
 
 
-def unserved_groups(status: ClusterStatus) -> list[GroupView]:
+def unavailable_groups(status: ClusterStatus) -> list[GroupView]:
     """Return the groups that should be online but are not."""
-    return [group for group in status.groups if not is_served(group)]
+    return [group for group in status.groups if not is_online_or_stopped(group)]
 
 
-def served_indicator(status: ClusterStatus) -> Indicator:
+def availability_indicator(status: ClusterStatus) -> StatusIndicator:
     """Return the status indicator that shows whether all groups that should be online are online."""
-    if not (missing := unserved_groups(status)):
+    if not (missing := unavailable_groups(status)):
         for group in status.groups:
             if group.replication is not None and group.replication.commits_wait:
-                return Indicator("fail", "has commits that wait for replicas", f"/groups/{group.name}", group.name)
-        return Indicator("on", "All served" if status.groups else "No groups yet", "/groups")
+                return StatusIndicator(
+                    "fail", "has commits that wait for replicas", f"/groups/{group.name}", group.name
+                )
+        return StatusIndicator("on", "All served" if status.groups else "No groups yet", "/groups")
     failed = [group for group in missing if not is_in_transition(group)]
     sign, words = ("fail", "not served") if failed else ("half", "starting or stopping")
     shown = failed or missing
     if len(shown) == 1:
-        return Indicator(sign, f"is {words}", f"/groups/{shown[0].name}", shown[0].name)
-    return Indicator(sign, f"{len(shown)} groups are {words}", "/groups?show=unserved")
+        return StatusIndicator(sign, f"is {words}", f"/groups/{shown[0].name}", shown[0].name)
+    return StatusIndicator(sign, f"{len(shown)} groups are {words}", "/groups?show=unserved")
 
 
-def without_failover_target(forecast: Forecast) -> dict[str, list[str]]:
+def groups_without_failover_target(forecast: Forecast) -> dict[str, list[str]]:
     """Map each group without a failover target to the nodes whose loss would take it offline."""
     found: dict[str, list[str]] = {}
-    for loss in node_losses(forecast):
+    for loss in node_loss_forecasts(forecast):
         if loss.keeps_majority:
             for one in loss.unserved:
                 found.setdefault(one.group, []).append(loss.lost)
@@ -142,58 +146,61 @@ def without_failover_target(forecast: Forecast) -> dict[str, list[str]]:
 def groups_at_risk(summary: ClusterSummary) -> set[str]:
     """Return the groups that one node failure would stop, including by loss of the majority."""
     online = (group.name for group in summary.status.groups if group.state == "online")
-    return {*without_failover_target(summary.forecast), *(online if fatal_losses(summary.forecast) else ())}
+    return {
+        *groups_without_failover_target(summary.forecast),
+        *(online if quorum_critical_nodes(summary.forecast) else ()),
+    }
 
 
-def next_owners(forecast: Forecast) -> dict[str, str]:
+def failover_targets(forecast: Forecast) -> dict[str, str]:
     """Map each group to the node that it would fail over to if its owner failed."""
     return {
         step.group: step.target
-        for loss in node_losses(forecast)
+        for loss in node_loss_forecasts(forecast)
         for step in loss.moves
         if step.source == loss.lost and step.what == "move"
     }
 
 
-def node_losses(forecast: Forecast) -> tuple[LossView, ...]:
+def node_loss_forecasts(forecast: Forecast) -> tuple[LossView, ...]:
     """Return the predicted effect of losing each node."""
     return tuple(loss for loss in forecast.losses if loss.kind == "node")
 
 
-def fatal_losses(forecast: Forecast) -> list[str]:
+def quorum_critical_nodes(forecast: Forecast) -> list[str]:
     """Return the nodes whose loss would cost the cluster its majority."""
-    return [loss.lost for loss in node_losses(forecast) if not loss.keeps_majority]
+    return [loss.lost for loss in node_loss_forecasts(forecast) if not loss.keeps_majority]
 
 
-def risk_indicator(forecast: Forecast) -> Indicator | None:
+def risk_indicator(forecast: Forecast) -> StatusIndicator | None:
     """Return the indicator for the effect of the next node failure, or None if nothing is at risk."""
-    if fatal := fatal_losses(forecast):
-        return Indicator("risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster", "/quorum")
-    groups = without_failover_target(forecast)
+    if fatal := quorum_critical_nodes(forecast):
+        return StatusIndicator("risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster", "/quorum")
+    groups = groups_without_failover_target(forecast)
     if not groups:
         return None
     name, nodes = next(iter(groups.items()))
     if len(groups) == 1:
-        return Indicator(
+        return StatusIndicator(
             "risk", f"has no failover target if {join_names(nodes, 'or')} is lost", f"/groups/{name}", name
         )
-    return Indicator("risk", f"{len(groups)} groups have no failover target", "/groups?show=at-risk")
+    return StatusIndicator("risk", f"{len(groups)} groups have no failover target", "/groups?show=at-risk")
 
 
-def checks_indicator(status: ClusterStatus) -> Indicator | None:
+def checks_indicator(status: ClusterStatus) -> StatusIndicator | None:
     """Return the indicator for checks that fail on some node, or None if there are none."""
     found = [problem.what.partition(": ")[0] for problem in status.problems if problem.code == "check_fails"]
     if not found:
         return None
-    return Indicator(
+    return StatusIndicator(
         "risk", capitalize_sentence(found[0]) if len(found) == 1 else f"{len(found)} checks have failed", "/nodes"
     )
 
 
-def incident_indicator(incidents: tuple[IncidentLine, ...], clock: Clock) -> Indicator | None:
+def incident_indicator(incidents: tuple[IncidentLine, ...], clock: DisplayClock) -> StatusIndicator | None:
     """Return the indicator for the latest incident, or None if there is none."""
     if not incidents:
         return None
     last = incidents[0]
-    what = headline(last)
-    return Indicator("down", f"{capitalize_sentence(what)} {clock.ago(last.at)}", f"/incidents/{last.id}")
+    what = incident_headline(last)
+    return StatusIndicator("down", f"{capitalize_sentence(what)} {clock.ago(last.at)}", f"/incidents/{last.id}")

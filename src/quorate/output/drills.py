@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.output.page import Page, Section, Table
-from quorate.output.times import plain_time
+from quorate.output.times import format_utc_time
 from quorate.schema.drills import DrillList
 
 
@@ -12,6 +12,6 @@ def drills_page(found: DrillList) -> Page:
     if not found.drills:
         return Page((Section(sentences=("there was no drill yet",)),))
     rows = tuple(
-        (one.id, plain_time(one.at), one.author, f"{one.kind} {one.target}", one.sentence) for one in found.drills
+        (one.id, format_utc_time(one.at), one.author, f"{one.kind} {one.target}", one.sentence) for one in found.drills
     )
     return Page((Section(table=Table(("id", "requested (UTC)", "by", "drill", "result"), rows)),))

@@ -16,7 +16,7 @@ def _page(headline: str, *sections: Section) -> Page:
     for section in sections:
         sentences = tuple(one for one in dict.fromkeys(section.sentences) if one not in told)
         told.update(sentences)
-        if sentences or section.facts or (section.table is not None and section.table.rows):
+        if sentences or section.details or (section.table is not None and section.table.rows):
             found.append(replace(section, sentences=sentences))
     return Page(tuple(found))
 

@@ -7,7 +7,7 @@ from quorate.output.page import Page, Section, Table
 from quorate.schema.fencing import FenceAttemptView, FenceCheck, FenceDeviceList, FenceDeviceView, FenceTest
 
 
-def fence_table(found: FenceDeviceList) -> Page:
+def fence_devices_page(found: FenceDeviceList) -> Page:
     """Return a page with one row for each fence device."""
     rows = tuple(
         (device.name, device.agent, str(device.level), ", ".join(device.plugs), _last(device))
@@ -29,7 +29,7 @@ def _result(call: FenceAttemptView | FenceCheck) -> str:
     return "succeeded" if call.succeeded else "failed"
 
 
-def fence_page(device: FenceDeviceView) -> Page:
+def fence_device_page(device: FenceDeviceView) -> Page:
     """Return the page of one fence device."""
     details = (
         ("device", device.name),
@@ -48,7 +48,7 @@ def fence_page(device: FenceDeviceView) -> Page:
         (a.at, a.node, a.action, _result(a), f"{a.duration_ms} ms", a.by, a.detail or "-") for a in device.history
     )
     columns = ("time", "node", "action", "result", "duration", "called by", "detail")
-    return Page((Section(facts=details), Section("Calls", table=Table(columns, rows))))
+    return Page((Section(details=details), Section("Calls", table=Table(columns, rows))))
 
 
 def fence_test_page(found: FenceTest) -> Page:

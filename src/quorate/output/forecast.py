@@ -21,7 +21,7 @@ def preview_page(found: Preview) -> Page:
     if not found.settled:
         head.append("this list is not complete: more steps would follow")
     steps = tuple(step_sentence(step) for step in found.steps) or ("no resource stops, starts or moves",)
-    left = tuple(unserved_sentence(one) for one in found.unserved)
+    left = tuple(offline_group_sentence(one) for one in found.unserved)
     proof = tuple(f"group {g} cannot start until it is confirmed that the lost node is off" for g in found.needs_proof)
     sections = [Section(sentences=tuple(head)), Section("Steps", sentences=steps)]
     if left or proof:
@@ -70,7 +70,7 @@ def step_sentence(step: StepView) -> str:
     return text + anyway + why + (f"; but {'; '.join(step.delays)}" if step.delays else "")
 
 
-def unserved_sentence(one: UnservedView) -> str:
+def offline_group_sentence(one: UnservedView) -> str:
     """Return a sentence that names a group that would end up offline, and the reasons."""
     why = f": {'; '.join(one.why)}" if one.why else ""
     return f"group {one.group}{' (not online now either)' if one.before else ''}{why}"
@@ -133,4 +133,7 @@ def _no_target_sentences(loss: LossView) -> tuple[str, ...]:
             *proof,
             f"without {loss.lost}, the cluster has no majority, so these groups are offline: {', '.join(sorted(kept))}",
         )
-    return (*proof, *(f"without {loss.lost}: {unserved_sentence(one)}" for one in loss.unserved if one.group in kept))
+    return (
+        *proof,
+        *(f"without {loss.lost}: {offline_group_sentence(one)}" for one in loss.unserved if one.group in kept),
+    )

@@ -6,7 +6,7 @@ from quorate.model.text.formatting import humanize_identifier, join_names
 from quorate.output.page import Section, Table
 from quorate.schema.objects import CloneView, GroupView
 
-MAX_ROWS = 8
+MAX_INSTANCE_ROWS = 8
 """With more nodes than this, nodes in the same state share a row."""
 
 
@@ -29,7 +29,9 @@ def instances_section(instances: CloneView | None) -> tuple[Section, ...]:
         return ()
     alike: dict[tuple[str, str, str], list[str]] = {}
     for one in instances.nodes:
-        alike.setdefault((one.state, one.detail, one.node * (len(instances.nodes) <= MAX_ROWS)), []).append(one.node)
+        alike.setdefault((one.state, one.detail, one.node * (len(instances.nodes) <= MAX_INSTANCE_ROWS)), []).append(
+            one.node
+        )
     rows = tuple(
         (join_names(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", humanize_identifier(state), detail or "-")
         for (state, detail, _), nodes in alike.items()

@@ -58,7 +58,7 @@ def network_page(network: NetworkView) -> Page:
         ),
         ("description", network.description or "-"),
     )
-    return Page((Section(facts=details), Section("Interfaces", table=interface_table(network.interfaces))))
+    return Page((Section(details=details), Section("Interfaces", table=interface_table(network.interfaces))))
 
 
 def interface_page(interface: InterfaceView) -> Page:
@@ -74,10 +74,10 @@ def interface_page(interface: InterfaceView) -> Page:
         ("cannot reach", ", ".join(interface.unreachable) or "-"),
         ("description", interface.description or "-"),
     )
-    return Page((Section(facts=details),))
+    return Page((Section(details=details),))
 
 
-def matrix_page(matrix: PathMatrix) -> Page:
+def heartbeat_matrix_page(matrix: PathMatrix) -> Page:
     """Format the heartbeat matrix of each network. Rows are receiving nodes, columns are sending nodes."""
     sections = []
     for network in dict.fromkeys(path.network for path in matrix.paths):

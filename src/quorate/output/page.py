@@ -20,7 +20,7 @@ class Section(LocalValue):
     """A block of command output: an optional heading, key-value pairs, sentences and a table."""
 
     heading: str = ""
-    facts: tuple[tuple[str, str], ...] = ()
+    details: tuple[tuple[str, str], ...] = ()
     sentences: tuple[str, ...] = ()
     table: Table | None = None
 

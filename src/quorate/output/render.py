@@ -58,8 +58,8 @@ def colored_text(page: Page, width: int) -> str:
 def _section_lines(section: Section) -> list[str]:
     lines = [section.heading] if section.heading else []
     indent = "  " if section.heading else ""
-    width = max((len(name) for name, _ in section.facts), default=0)
-    lines += [f"{indent}{name.ljust(width)}  {value}" for name, value in section.facts]
+    width = max((len(name) for name, _ in section.details), default=0)
+    lines += [f"{indent}{name.ljust(width)}  {value}" for name, value in section.details]
     lines += [f"{indent}{'- ' if section.heading else ''}{sentence}" for sentence in section.sentences]
     if section.table is not None:
         lines += [indent + line for line in _table_lines(section.table)]
@@ -90,9 +90,9 @@ def print_colored(page: Page, console: Console | None = None) -> None:
             console.print()
         if section.heading:
             console.print(f"[bold]{escape(section.heading)}[/bold]")
-        if section.facts:
+        if section.details:
             grid = RichTable.grid(padding=(0, 2))
-            for name, value in section.facts:
+            for name, value in section.details:
                 grid.add_row(f"[dim]{escape(name)}[/dim]", escape(value))
             console.print(grid)
         for sentence in section.sentences:

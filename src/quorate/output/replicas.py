@@ -14,7 +14,9 @@ def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
     """Return the section on the replicas, or nothing if the group has none."""
     if found is None:
         return ()
-    rows = tuple((one.node, humanize_identifier(one.role), lag_text(one), notes_of(one)) for one in found.replicas)
+    rows = tuple(
+        (one.node, humanize_identifier(one.role), lag_text(one), replica_notes_text(one)) for one in found.replicas
+    )
     heads = ("node", "replica", "behind", "note")
     shown = [column for column in range(len(heads)) if any(row[column] for row in rows)]
     table = Table(tuple(heads[at] for at in shown), tuple(tuple(row[at] for at in shown) for row in rows))
@@ -52,7 +54,7 @@ def lag_text(replica: ReplicaView) -> str:
     return replica.lag.text if replica.lag is not None else ""
 
 
-def notes_of(replica: ReplicaView) -> str:
+def replica_notes_text(replica: ReplicaView) -> str:
     """Return the notes on a replica: why it is stalled, its resync progress, and pending restarts."""
     pending = f"needs a restart for {join_names(replica.pending)}" if replica.pending else ""
     return "; ".join(filter(None, (replica.detail, pending)))

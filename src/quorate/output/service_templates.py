@@ -16,16 +16,16 @@ from quorate.schema.configuration import Configuration, GroupEntry, ResourceEntr
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import NewResource
 
-Answers = Mapping[str, str]
-NODE_PREFIX: Final = "node:"
+FormValues = Mapping[str, str]
+NODE_FIELD_PREFIX: Final = "node:"
 """Name prefix of the form fields that say whether a node is preferred, allowed or excluded."""
 
 
-class Question(LocalValue):
+class TemplateField(LocalValue):
     """An input field of a service template. Errors in the property of the same name appear next to it."""
 
     name: str
-    words: str
+    label: str
     hint: str = ""
     default: str = ""
     values: tuple[tuple[str, str], ...] = ()
@@ -37,21 +37,21 @@ class Question(LocalValue):
     """True for questions about clouds and routed networks, which most users do not need."""
 
 
-class Template(LocalValue):
+class ServiceTemplate(LocalValue):
     """A template for one kind of highly available service. `quorate add` has an option named `key`."""
 
     key: str
     title: str
-    words: str
-    questions: tuple[Question, ...]
-    resources: Callable[[Answers], tuple[NewResource, ...]]
+    description: str
+    questions: tuple[TemplateField, ...]
+    resources: Callable[[FormValues], tuple[NewResource, ...]]
     """Returns the group's resources in dependency order."""
 
 
-SERVER: Final = "server"
+SERVER_RESOURCE_NAME: Final = "server"
 """The name of the resource that runs the service's program."""
-_NAME: Final = Question("name", "Name", "of the group")
-_ADDRESS: Final = Question(
+_NAME: Final = TemplateField("name", "Name", "of the group")
+_ADDRESS: Final = TemplateField(
     "address",
     "Address",
     "clients reach the service here, on whichever node it runs, such as 192.0.2.10/24; empty: no address",
@@ -69,34 +69,36 @@ _CLOUDS: Final = (
 _ROUTING: Final = tuple(
     replace(one, is_optional=True, is_routing=True)
     for one in (
-        Question(
+        TemplateField(
             "way",
             "Traffic arrives",
             "automatic: by ARP, unless there is a probe port or a cloud",
             values=_MODES,
             option="--mode",
         ),
-        Question("probe_port", "Probe port", "for a load balancer, such as 61000; empty: none", option="--probe-port"),
-        Question("provider", "Cloud", "that must be told where the address is", values=_CLOUDS, option="--cloud"),
-        Question(
+        TemplateField(
+            "probe_port", "Probe port", "for a load balancer, such as 61000; empty: none", option="--probe-port"
+        ),
+        TemplateField("provider", "Cloud", "that must be told where the address is", values=_CLOUDS, option="--cloud"),
+        TemplateField(
             "route_tables", "Route tables", "for routes of AWS, such as rtb-0a1b,rtb-0c2d", option="--route-tables"
         ),
-        Question("token", "API token", "for Hetzner", is_secret=True),
-        Question("cloud_command", "Cloud program", "for another provider", option="--cloud-command"),
+        TemplateField("token", "API token", "for Hetzner", is_secret=True),
+        TemplateField("cloud_command", "Cloud program", "for another provider", option="--cloud-command"),
     )
 )
-REPLICATED: Final = "replicated-disk"
+REPLICATED_DISK_RESOURCE_NAME: Final = "replicated-disk"
 """The name of the replicated disk under the file system `disk`, if the nodes have no shared disk."""
-CLOUD: Final = "cloud"
+CLOUD_RESOURCE_NAME: Final = "cloud"
 """The name of the resource that tells the cloud provider where the virtual IP is."""
-_HEALTH: Final = Question(
+_HEALTH: Final = TemplateField(
     "health_check",
     "Health check",
     "such as http://192.0.2.96:8080/health or tcp://192.0.2.96:5432; empty: none",
     is_optional=True,
     option="--health-check",
 )
-_INSTANCES: Final = Question(
+_INSTANCES: Final = TemplateField(
     "copies",
     "Instances",
     "all, or a number: the service runs on so many nodes at once, and its address on one of them; empty: it runs once",
@@ -104,8 +106,10 @@ _INSTANCES: Final = Question(
     option="--instances",
 )
 _DISK: Final = (
-    Question("device", "Disk", "a name below /dev/disk/by-id, a logical volume, or SERVER:/DIRECTORY", option="--disk"),
-    Question(
+    TemplateField(
+        "device", "Disk", "a name below /dev/disk/by-id, a logical volume, or SERVER:/DIRECTORY", option="--disk"
+    ),
+    TemplateField(
         "replicated",
         "Kind of disk",
         "a replicated disk is formatted at its first start, and only its two nodes can run the service",
@@ -116,9 +120,11 @@ _DISK: Final = (
         is_optional=True,
         option="--replicated",
     ),
-    Question("minor", "Number of a replicated disk", "needed from the second one on; empty: 0", is_optional=True),
-    Question("mount_point", "Mount point", "the directory where the file system is mounted", option="--mount-point"),
-    Question(
+    TemplateField("minor", "Number of a replicated disk", "needed from the second one on; empty: 0", is_optional=True),
+    TemplateField(
+        "mount_point", "Mount point", "the directory where the file system is mounted", option="--mount-point"
+    ),
+    TemplateField(
         "file_system",
         "File system",
         "",
@@ -130,24 +136,28 @@ _DISK: Final = (
 
 
 def _resource(
-    answers: Answers, name: str, kind: str, needs: tuple[NewResource, ...], properties: Mapping[str, PropertyValue]
+    answers: FormValues, name: str, kind: str, needs: tuple[NewResource, ...], properties: Mapping[str, PropertyValue]
 ) -> NewResource:
     return NewResource(
         name=name,
         group=answers.get("name", ""),
         type=kind,
         properties={key: value for key, value in properties.items() if value},
-        common={"health_check": answers["health_check"]} if name == SERVER and answers.get("health_check") else {},
-        depends_on=" and ".join(f"[{one.name}]" for one in needs if one.name != REPLICATED or name == "disk"),
+        common={"health_check": answers["health_check"]}
+        if name == SERVER_RESOURCE_NAME and answers.get("health_check")
+        else {},
+        depends_on=" and ".join(
+            f"[{one.name}]" for one in needs if one.name != REPLICATED_DISK_RESOURCE_NAME or name == "disk"
+        ),
         possible_owners=_possible_owners(answers),
     )
 
 
-def _given(answers: Answers, *names: str) -> dict[str, PropertyValue]:
+def _pick(answers: FormValues, *names: str) -> dict[str, PropertyValue]:
     return {name: answers.get(name, "") for name in names}
 
 
-def _address(answers: Answers, needs: tuple[NewResource, ...] = ()) -> tuple[NewResource, ...]:
+def _address(answers: FormValues, needs: tuple[NewResource, ...] = ()) -> tuple[NewResource, ...]:
     address, _, prefix = answers.get("address", "").strip().partition("/")
     bits = int(prefix) if prefix.isascii() and prefix.isdigit() else prefix
     mode = answers.get("way") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
@@ -155,18 +165,18 @@ def _address(answers: Answers, needs: tuple[NewResource, ...] = ()) -> tuple[New
     return (made,) if address else ()
 
 
-def _routing_resources(answers: Answers, service: tuple[NewResource, ...]) -> tuple[NewResource, ...]:
+def _routing_resources(answers: FormValues, service: tuple[NewResource, ...]) -> tuple[NewResource, ...]:
     """Return the resources that direct traffic to the service. Nothing depends on them, so they stop first."""
     address = tuple(one for one in service if one.name == "address")
     cloud: dict[str, PropertyValue] = {
-        **_given(answers, "provider", "token"),
+        **_pick(answers, "provider", "token"),
         "route_tables": [*answers.get("route_tables", "").replace(",", " ").split()],
         "command_line": answers.get("cloud_command", ""),
     }
     made = []
     if any(cloud.values()):
         cloud["address"] = address[0].properties["address"] if address else ""
-        made.append(_resource(answers, CLOUD, "cloud_address", address, cloud))
+        made.append(_resource(answers, CLOUD_RESOURCE_NAME, "cloud_address", address, cloud))
     if port := answers.get("probe_port", "").strip():
         needs = tuple(one for one in service if one.name != "disk")
         number = int(port) if port.isascii() and port.isdigit() else port
@@ -174,28 +184,28 @@ def _routing_resources(answers: Answers, service: tuple[NewResource, ...]) -> tu
     return tuple(made)
 
 
-def _with_routing(template: Template) -> Template:
+def _with_routing(template: ServiceTemplate) -> ServiceTemplate:
     if all(one.name != "address" for one in template.questions):
         return template
 
-    def resources(answers: Answers) -> tuple[NewResource, ...]:
+    def resources(answers: FormValues) -> tuple[NewResource, ...]:
         service = template.resources(answers)
         return (*service, *_routing_resources(answers, service))
 
     return replace(template, questions=(*template.questions, *_ROUTING), resources=resources)
 
 
-def _with_instances(template: Template) -> Template:
+def _with_instances(template: ServiceTemplate) -> ServiceTemplate:
     """Only stateless servers can run as a cloned group."""
     if template.key not in {"unit", "program", "agent", "container"}:
         return template
 
-    def resources(answers: Answers) -> tuple[NewResource, ...]:
+    def resources(answers: FormValues) -> tuple[NewResource, ...]:
         found = template.resources(answers)
         if not _is_cloned(answers):
             return found
         # The virtual IP and the resources that direct traffic to it are not cloned, so they get their own group.
-        front, inner = address_group(answers), {SERVER, "disk"}
+        front, inner = virtual_ip_group_name(answers), {SERVER_RESOURCE_NAME, "disk"}
         return tuple(
             replace(
                 one,
@@ -212,19 +222,19 @@ def _with_instances(template: Template) -> Template:
     return replace(template, questions=(*template.questions, _INSTANCES), resources=resources)
 
 
-def _is_cloned(answers: Answers) -> bool:
+def _is_cloned(answers: FormValues) -> bool:
     return answers.get("copies", "").strip() not in {"", "1"}
 
 
-def address_group(answers: Answers) -> str:
+def virtual_ip_group_name(answers: FormValues) -> str:
     """Return the name of the group that holds the service's virtual IP."""
     return answers.get("name", "") + ("-address" if _is_cloned(answers) else "")
 
 
-def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict[str, dict[str, PropertyValue]]:
+def group_settings(answers: FormValues, resources: tuple[NewResource, ...]) -> dict[str, dict[str, PropertyValue]]:
     """Map the name of each group of a new service to its properties, except for the preferred owners."""
     name = answers.get("name", "")
-    if not _is_cloned(answers) or _INSTANCES not in template_of(answers).questions:
+    if not _is_cloned(answers) or _INSTANCES not in selected_template(answers).questions:
         return {name: {}}
     instances = answers["copies"].strip()
     found: dict[str, dict[str, PropertyValue]] = {
@@ -233,64 +243,64 @@ def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict
     return found | {one.group: {"needs_copy_of": [name]} for one in resources if one.group != name}
 
 
-def _disk(answers: Answers) -> tuple[NewResource, ...]:
-    values = _given(answers, "device", "mount_point", "file_system")
+def _disk(answers: FormValues) -> tuple[NewResource, ...]:
+    values = _pick(answers, "device", "mount_point", "file_system")
     if not answers.get("device") or not answers.get("replicated"):
         return (_resource(answers, "disk", "file_system", (), values),) if answers.get("device") else ()
     minor = answers.get("minor", "").strip()
     own = {"device": values["device"], "file_system": values["file_system"] or "ext4"}
     own["minor"] = int(minor) if minor.isascii() and minor.isdigit() else minor
-    below = _resource(answers, REPLICATED, REPLICATED_DISK_TYPE, (), own)
-    below = replace(below, possible_owners=_nodes(answers))
+    below = _resource(answers, REPLICATED_DISK_RESOURCE_NAME, REPLICATED_DISK_TYPE, (), own)
+    below = replace(below, possible_owners=_allowed_nodes(answers))
     return below, _resource(
         answers, "disk", "file_system", (below,), values | {"device": drbd_device_path(own["minor"])}
     )
 
 
-def _server(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
+def _server(answers: FormValues, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
     first = (*_disk(answers), *_address(answers))
-    return (*first, _resource(answers, SERVER, kind, first, properties))
+    return (*first, _resource(answers, SERVER_RESOURCE_NAME, kind, first, properties))
 
 
-def _unit(answers: Answers) -> tuple[NewResource, ...]:
+def _unit(answers: FormValues) -> tuple[NewResource, ...]:
     return _server(answers, f"systemd:{answers.get('type', '').removesuffix('.service')}", {})
 
 
-def _agent(answers: Answers) -> tuple[NewResource, ...]:
+def _agent(answers: FormValues) -> tuple[NewResource, ...]:
     pairs = (word.partition("=") for word in _parameter_words(answers))
     agent = answers.get("type", "").removeprefix("ocf:")
     kind = f"ocf:{agent}" if ":" in agent else f"ocf:heartbeat:{agent}"
     return _server(answers, kind, {name: value for name, _, value in pairs})
 
 
-def _virtual_machine(answers: Answers) -> tuple[NewResource, ...]:
+def _virtual_machine(answers: FormValues) -> tuple[NewResource, ...]:
     domain = answers.get("domain") or answers.get("name", "")
-    return _server(answers, "virtual_machine", {**_given(answers, "definition"), "domain": domain})
+    return _server(answers, "virtual_machine", {**_pick(answers, "definition"), "domain": domain})
 
 
-def _share(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
+def _share(answers: FormValues, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
     """The virtual IP starts last, so that clients wait instead of getting errors."""
     disk = _disk(answers)
-    server = _resource(answers, SERVER, kind, disk, {**_given(answers, "folder"), **properties})
+    server = _resource(answers, SERVER_RESOURCE_NAME, kind, disk, {**_pick(answers, "folder"), **properties})
     return (*disk, server, *_address(answers, (server,)))
 
 
-def _nfs_share(answers: Answers) -> tuple[NewResource, ...]:
+def _nfs_share(answers: FormValues) -> tuple[NewResource, ...]:
     return _share(answers, "nfs_share", {"clients": [*answers.get("clients", "").replace(",", " ").split()]})
 
 
-def _smb_share(answers: Answers) -> tuple[NewResource, ...]:
+def _smb_share(answers: FormValues) -> tuple[NewResource, ...]:
     name, user = answers.get("share_name") or answers.get("name", ""), answers.get("users")
     return _share(answers, "samba_share", {"share_name": name, "users": [user] if user else []})
 
 
-def _redis(answers: Answers) -> tuple[NewResource, ...]:
+def _redis(answers: FormValues) -> tuple[NewResource, ...]:
     """Redis acknowledges a write before a replica has it, so a failover must be allowed to lose writes."""
-    *first, server = _server(answers, "redis", _given(answers, "password"))
+    *first, server = _server(answers, "redis", _pick(answers, "password"))
     return (*first, replace(server, common={**server.common, "acceptable_loss": "any"}))
 
 
-def _parameter_words(answers: Answers) -> list[str]:
+def _parameter_words(answers: FormValues) -> list[str]:
     text = answers.get("parameters", "")
     try:
         return shlex.split(text)
@@ -298,7 +308,7 @@ def _parameter_words(answers: Answers) -> list[str]:
         return text.split()
 
 
-def validate_answers(template: Template, answers: Answers) -> tuple[Problem, ...]:
+def validate_answers(template: ServiceTemplate, answers: FormValues) -> tuple[Problem, ...]:
     """Validate the input for a service template. Return the errors for missing and malformed values."""
     missing = [
         error("answer_missing", where=one.name)
@@ -311,169 +321,173 @@ def validate_answers(template: Template, answers: Answers) -> tuple[Problem, ...
 
 
 _SERVICES: Final = (
-    Template(
+    ServiceTemplate(
         "unit",
         "systemd unit",
         "The cluster starts a service that is installed on the nodes, such as nginx.",
-        (_NAME, Question("type", "Unit", "its name without .service", option="--unit"), _ADDRESS, _HEALTH),
+        (_NAME, TemplateField("type", "Unit", "its name without .service", option="--unit"), _ADDRESS, _HEALTH),
         _unit,
     ),
-    Template(
+    ServiceTemplate(
         "program",
         "Program",
         "The cluster starts a command, and watches it.",
         (
             _NAME,
-            Question("command_line", "Command", "must stay in the foreground", option="--program"),
-            Question("user", "User", "of the operating system, as whom the program runs"),
+            TemplateField("command_line", "Command", "must stay in the foreground", option="--program"),
+            TemplateField("user", "User", "of the operating system, as whom the program runs"),
             _ADDRESS,
             _HEALTH,
         ),
-        lambda answers: _server(answers, "generic_application", _given(answers, "command_line", "user")),
+        lambda answers: _server(answers, "generic_application", _pick(answers, "command_line", "user")),
     ),
-    Template(
+    ServiceTemplate(
         "agent",
         "OCF agent",
         "The cluster uses an agent that was written for Pacemaker.",
         (
             _NAME,
-            Question("type", "Agent", "its provider and name, such as heartbeat:nginx", option="--agent"),
-            Question("parameters", "Parameters", "such as configfile=/etc/nginx/web.conf port=80", is_optional=True),
+            TemplateField("type", "Agent", "its provider and name, such as heartbeat:nginx", option="--agent"),
+            TemplateField(
+                "parameters", "Parameters", "such as configfile=/etc/nginx/web.conf port=80", is_optional=True
+            ),
             _ADDRESS,
             _HEALTH,
         ),
         _agent,
     ),
-    Template(
+    ServiceTemplate(
         "container",
         "Container",
         "The cluster runs an image with Podman.",
         (
             _NAME,
-            Question("image", "Image", "such as docker.io/library/nginx:1.27", option="--container"),
+            TemplateField("image", "Image", "such as docker.io/library/nginx:1.27", option="--container"),
             _ADDRESS,
             _HEALTH,
         ),
-        lambda answers: _server(answers, "container", _given(answers, "image")),
+        lambda answers: _server(answers, "container", _pick(answers, "image")),
     ),
-    Template(
+    ServiceTemplate(
         "vm",
         "Virtual machine",
         "The cluster runs a virtual machine of libvirt.",
         (
             _NAME,
-            Question("definition", "Definition", "a file on every node, created with virsh dumpxml", option="--vm"),
-            Question("domain", "Name in libvirt", "empty: the name of the group", is_optional=True),
+            TemplateField(
+                "definition", "Definition", "a file on every node, created with virsh dumpxml", option="--vm"
+            ),
+            TemplateField("domain", "Name in libvirt", "empty: the name of the group", is_optional=True),
             _HEALTH,
         ),
         _virtual_machine,
     ),
-    Template(
+    ServiceTemplate(
         "disk",
         "Disk and service",
         "A file system on a shared or replicated disk moves with the service that uses it.",
         (
             _NAME,
             *_DISK,
-            Question("type", "systemd unit", "that uses the disk; empty: add it later", "", (), True, "--unit"),
+            TemplateField("type", "systemd unit", "that uses the disk; empty: add it later", "", (), True, "--unit"),
             _ADDRESS,
             _HEALTH,
         ),
         lambda answers: _unit(answers) if answers.get("type") else (*_disk(answers), *_address(answers)),
     ),
-    Template(
+    ServiceTemplate(
         "share",
         "NFS share",
         "Clients use a directory of a shared or replicated disk over NFS.",
         (
             _NAME,
             *_DISK,
-            Question("folder", "Shared directory", "below the mount point", option="--share"),
-            Question("clients", "Clients", "their addresses or networks, such as 192.0.2.0/24"),
+            TemplateField("folder", "Shared directory", "below the mount point", option="--share"),
+            TemplateField("clients", "Clients", "their addresses or networks, such as 192.0.2.0/24"),
             _ADDRESS,
         ),
         _nfs_share,
     ),
-    Template(
+    ServiceTemplate(
         "smb",
         "SMB share",
         "Clients, such as Windows, use a directory of a shared or replicated disk over SMB.",
         (
             _NAME,
             *_DISK,
-            Question("folder", "Shared directory", "below the mount point", option="--smb"),
-            Question("share_name", "Name of the share", "empty: the name of the group", is_optional=True),
-            Question("users", "First user", "as NAME=password; every node must have this user", is_secret=True),
+            TemplateField("folder", "Shared directory", "below the mount point", option="--smb"),
+            TemplateField("share_name", "Name of the share", "empty: the name of the group", is_optional=True),
+            TemplateField("users", "First user", "as NAME=password; every node must have this user", is_secret=True),
             _ADDRESS,
         ),
         _smb_share,
     ),
-    Template(
+    ServiceTemplate(
         "postgresql",
         "PostgreSQL",
         "A new database with a replica on every node. It needs no shared disk.",
         (_NAME, _ADDRESS),
         lambda answers: _server(answers, "postgresql", {}),
     ),
-    Template(
+    ServiceTemplate(
         "redis",
         "Redis",
         "A new database with a replica on every node. A failover can lose the newest changes.",
-        (_NAME, Question("password", "Password", "with which clients log in", is_secret=True), _ADDRESS),
+        (_NAME, TemplateField("password", "Password", "with which clients log in", is_secret=True), _ADDRESS),
         _redis,
     ),
-    Template(
+    ServiceTemplate(
         "address",
         "Address only",
         "An address moves between nodes whose programs the cluster does not control.",
-        (_NAME, Question("address", "Address", "such as 192.0.2.10/24", option="--address")),
+        (_NAME, TemplateField("address", "Address", "such as 192.0.2.10/24", option="--address")),
         _address,
     ),
-    Template("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
+    ServiceTemplate("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
 )
-TEMPLATES: Final = tuple(_with_instances(_with_routing(one)) for one in _SERVICES)
+SERVICE_TEMPLATES: Final = tuple(_with_instances(_with_routing(one)) for one in _SERVICES)
 
 
-def template_of(answers: Answers) -> Template:
+def selected_template(answers: FormValues) -> ServiceTemplate:
     """Return the service template that the form selects, by default the first one."""
-    return next((one for one in TEMPLATES if one.key == answers.get("template")), TEMPLATES[0])
+    return next((one for one in SERVICE_TEMPLATES if one.key == answers.get("template")), SERVICE_TEMPLATES[0])
 
 
-def resources_of(answers: Answers) -> tuple[NewResource, ...]:
+def service_resources(answers: FormValues) -> tuple[NewResource, ...]:
     """Return the resources that the selected service template creates from the form values."""
-    template = template_of(answers)
+    template = selected_template(answers)
     asked = {one.name for one in template.questions}
     return template.resources(
-        {key: value for key, value in answers.items() if key in asked or key.startswith(NODE_PREFIX)}
+        {key: value for key, value in answers.items() if key in asked or key.startswith(NODE_FIELD_PREFIX)}
     )
 
 
-def _possible_owners(answers: Answers) -> tuple[str, ...]:
+def _possible_owners(answers: FormValues) -> tuple[str, ...]:
     """An empty result means all nodes."""
     return (
-        _nodes(answers)
-        if any(key.startswith(NODE_PREFIX) and value == "never" for key, value in answers.items())
+        _allowed_nodes(answers)
+        if any(key.startswith(NODE_FIELD_PREFIX) and value == "never" for key, value in answers.items())
         else ()
     )
 
 
-def _nodes(answers: Answers) -> tuple[str, ...]:
+def _allowed_nodes(answers: FormValues) -> tuple[str, ...]:
     return tuple(
-        key.removeprefix(NODE_PREFIX)
+        key.removeprefix(NODE_FIELD_PREFIX)
         for key, value in answers.items()
-        if key.startswith(NODE_PREFIX) and value != "never"
+        if key.startswith(NODE_FIELD_PREFIX) and value != "never"
     )
 
 
-def _preferred(answers: Answers) -> tuple[str, ...]:
+def _preferred(answers: FormValues) -> tuple[str, ...]:
     return tuple(
-        key.removeprefix(NODE_PREFIX)
+        key.removeprefix(NODE_FIELD_PREFIX)
         for key, value in answers.items()
-        if key.startswith(NODE_PREFIX) and value == "first"
+        if key.startswith(NODE_FIELD_PREFIX) and value == "first"
     )
 
 
-def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[ChangeRequest, ...]:
+def service_creation_requests(answers: FormValues, resources: tuple[NewResource, ...]) -> tuple[ChangeRequest, ...]:
     """Return the API requests that create a service's groups and resources, and optionally start them."""
     groups = [
         NewGroup(name=name, preferred_owners=_preferred(answers), properties=settings)
@@ -488,10 +502,10 @@ def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[Ch
     return tuple(changes)
 
 
-def equivalent_command(answers: Answers) -> str:
+def equivalent_command(answers: FormValues) -> str:
     """Return the CLI command that creates the same service as the wizard. Secrets become file placeholders."""
-    name, template = answers.get("name", ""), template_of(answers)
-    argv = ["quorate", "add", name] if resources_of(answers) else ["quorate", "group", "create", name]
+    name, template = answers.get("name", ""), selected_template(answers)
+    argv = ["quorate", "add", name] if service_resources(answers) else ["quorate", "group", "create", name]
     if not any(one.option == f"--{template.key}" for one in template.questions) and argv[1] == "add":
         argv.append(f"--{template.key}")
     for one in template.questions[1:]:
@@ -511,12 +525,12 @@ def equivalent_command(answers: Answers) -> str:
     return " && ".join(shlex.join(command) for command in (lease, argv) if command)
 
 
-def equivalent_file(answers: Answers) -> str:
+def equivalent_config_file(answers: FormValues) -> str:
     """Return a configuration file for `quorate apply` that creates the same service."""
     from quorate.wire.configuration_file import write_file  # its library costs memory, and only the wizard needs it
 
-    secrets = {one.name for one in template_of(answers).questions if one.is_secret}
-    resources, preferred = resources_of(answers), _preferred(answers)
+    secrets = {one.name for one in selected_template(answers).questions if one.is_secret}
+    resources, preferred = service_resources(answers), _preferred(answers)
     entries = {
         (one.group, one.name): ResourceEntry(
             type=one.type,

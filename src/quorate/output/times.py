@@ -9,10 +9,10 @@ from typing import Final
 MINUTE_S: Final = 60
 HOUR_S: Final = 3600
 DAY_S: Final = 86_400
-WEEK_DAYS: Final = 7
+DAYS_PER_WEEK: Final = 7
 
 
-class Clock:
+class DisplayClock:
     """Formats timestamps relative to `now`, in the cluster's time zone or, if unknown, the local one."""
 
     def __init__(self, now: dt.datetime, time_zone: str) -> None:
@@ -36,7 +36,7 @@ class Clock:
         days = (self.now.date() - found.date()).days
         if days == 0:
             return f"{found:%H:%M}"
-        if 0 < days < WEEK_DAYS:
+        if 0 < days < DAYS_PER_WEEK:
             return f"{found:%a %H:%M}"
         return f"{found.day} {found:%b}" if found.year == self.now.year else f"{found.day} {found:%b %Y}"
 
@@ -68,6 +68,6 @@ def month_name(month: str) -> str:
     return f"{dt.date.fromisoformat(f'{month}-01'):%B %Y}"
 
 
-def plain_time(at: str) -> str:
+def format_utc_time(at: str) -> str:
     """Format an API timestamp, such as 2026-12-21T03:19:55Z, for display. It stays in UTC."""
     return at[:19].replace("T", " ")

@@ -14,23 +14,23 @@ def validation_page(report: ValidationReport) -> Page:
     machines = tuple((machine.name, machine_result(machine)) for machine in report.machines)
     return Page(
         (
-            Section(facts=(("result", result_of(report)), ("at", report.at))),
+            Section(details=(("result", overall_result(report)), ("at", report.at))),
             Section(table=Table(("machine", "result"), machines)),
             Section(table=Table(("check", "result", "found"), checks)),
-            *map(_section, problems_of(report)),
+            *map(_section, report_problems(report)),
         )
     )
 
 
-def problems_of(report: ValidationReport) -> list[Problem]:
+def report_problems(report: ValidationReport) -> list[Problem]:
     """Return all problems of a report, the errors first."""
     found = [problem for check in report.checks for problem in check.problems]
     return sorted(found, key=lambda problem: problem.severity is Severity.WARNING)
 
 
-def result_of(report: ValidationReport) -> str:
+def overall_result(report: ValidationReport) -> str:
     """Return the result of the whole validation as a sentence."""
-    severities = [problem.severity for problem in problems_of(report)]
+    severities = [problem.severity for problem in report_problems(report)]
     errors, warnings = severities.count(Severity.ERROR), severities.count(Severity.WARNING)
     found = " and ".join(pluralize(count, noun) for count, noun in ((errors, "error"), (warnings, "warning")) if count)
     return f"{'failed' if errors else 'passed'}{f', with {found}' if found else ''}"

@@ -16,12 +16,12 @@ from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.output.incidents import incident_list_page, incident_page
 from quorate.output.instances import instances_section, location_text
-from quorate.output.networks import interface_page, interface_table, matrix_page, network_page, network_table
+from quorate.output.networks import heartbeat_matrix_page, interface_page, interface_table, network_page, network_table
 from quorate.output.page import Page, Section, Table, truncation_note
 from quorate.output.property_value import value_text
 from quorate.output.replicas import replicas_section, replicas_summary
 from quorate.output.status import cluster_details, is_outdated, status_headline
-from quorate.output.times import plain_time
+from quorate.output.times import format_utc_time
 from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest
 from quorate.schema.changes import OperationList
 from quorate.schema.checks import CheckList, CheckView
@@ -61,7 +61,7 @@ class UnsupportedView(TypeError):
     """Raised if a type of API response has no human-readable format."""
 
 
-def page_of(value: Value) -> Page:
+def to_page(value: Value) -> Page:
     """Format an API response as a page for users. Raise UnsupportedView if its type has no format."""
     if type(value) not in _PAGES:
         raise UnsupportedView(type(value).__name__)
@@ -88,17 +88,17 @@ def _checks(value: CheckList | CheckView) -> Page:
 
 
 def _fencing(value: FenceDeviceList | FenceDeviceView | FenceTest) -> Page:
-    from quorate.output.fencing import fence_page, fence_table, fence_test_page
+    from quorate.output.fencing import fence_device_page, fence_devices_page, fence_test_page
 
     if isinstance(value, FenceTest):
         return fence_test_page(value)
-    return fence_table(value) if isinstance(value, FenceDeviceList) else fence_page(value)
+    return fence_devices_page(value) if isinstance(value, FenceDeviceList) else fence_device_page(value)
 
 
 def _new_token(value: NewToken) -> Page:
-    expires = f"the token expires at {plain_time(value.expires_at)} UTC; one machine can join with it"
+    expires = f"the token expires at {format_utc_time(value.expires_at)} UTC; one machine can join with it"
     details = (("token", value.token), ("id", value.id))
-    return Page((Section(facts=details, sentences=(expires,)),))
+    return Page((Section(details=details, sentences=(expires,)),))
 
 
 def _type_list(value: TypeList) -> Page:
@@ -116,8 +116,8 @@ def _user_list(value: UserList) -> Page:
             user.role,
             user.access,
             user.author,
-            plain_time(user.issued_at),
-            plain_time(user.expires_at),
+            format_utc_time(user.issued_at),
+            format_utc_time(user.expires_at),
         )
         for user in value.users
     )
@@ -158,7 +158,7 @@ def status_page(status: ClusterStatus, *, verbose: bool = False) -> Page:
             *replicas_summary(status.groups, f"Replicas{old}"),
             Section(f"Nodes{old}", table=_nodes(status.nodes)),
             *((Section(f"Networks{old}", table=networks),) if status.networks else ()),
-            Section("Cluster", facts=cluster_details(status, verbose=verbose)),
+            Section("Cluster", details=cluster_details(status, verbose=verbose)),
         )
     )
 
@@ -180,14 +180,14 @@ def _job_runs(shown: JobRunList) -> Table:
 
 def _certificate(shown: ClusterCertificateView) -> Page:
     if not shown.names:
-        return Page((Section(facts=(("certificate", "none, because the cluster has no address of its own"),)),))
+        return Page((Section(details=(("certificate", "none, because the cluster has no address of its own"),)),))
     source = "an administrator" if shown.from_site else "the cluster itself"
     details = (
         ("addresses and names", ", ".join(shown.names)),
         ("given by", source if shown.certificate else "the cluster itself, within the next seconds"),
-        *((("valid until", f"{plain_time(shown.expires_at)} UTC"),) if shown.expires_at else ()),
+        *((("valid until", f"{format_utc_time(shown.expires_at)} UTC"),) if shown.expires_at else ()),
     )
-    return Page((Section(facts=details),))
+    return Page((Section(details=details),))
 
 
 def _type_checks(shown: TypeCheckResult) -> Page:
@@ -224,7 +224,7 @@ def _resource_type(shown: TypeView) -> Page:
         *((("registered version" if shown.is_registered else "version", shown.version),) if shown.version else ()),
     )
     properties = Section(table=Table(("property", "default", "meaning"), rows))
-    return Page((Section(facts=details), properties, *_problems(shown.problems)))
+    return Page((Section(details=details), properties, *_problems(shown.problems)))
 
 
 def _tokens(shown: TokenList) -> Table:
@@ -337,12 +337,12 @@ def _node(node: NodeView) -> Page:
         ("version", (node.version or "-") + (f", with etcd {node.etcd}" if node.etcd else "")),
         *((f"process {name}", str(process)) for name, process in node.processes.items()),
     ]
-    return Page((Section(facts=tuple(details)), *_properties(node.settings)))
+    return Page((Section(details=tuple(details)), *_properties(node.settings)))
 
 
 def _properties(settings: tuple[SettingView, ...], *more: tuple[str, str]) -> tuple[Section, ...]:
     details = (*((one.name, value_text(one.value)) for one in settings), *more)
-    return (Section("Properties", facts=details),) if details else ()
+    return (Section("Properties", details=details),) if details else ()
 
 
 def _failures(counts: FailureCounts) -> str:
@@ -362,7 +362,7 @@ def _group(group: GroupView) -> Page:
         *((("required proof", str(proof)),) if (proof := group.properties.get("required_proof")) != "lease" else ()),
     )
     why = tuple(filter(None, (group.cause, *group.reasons)))
-    sections = [Section(facts=details), *_properties(group.settings)]
+    sections = [Section(details=details), *_properties(group.settings)]
     if why:
         sections.append(Section("Why it came to this node, as things were then", sentences=why))
     sections.append(Section("Resources", table=_resources(group.resources, with_group=False)))
@@ -392,7 +392,7 @@ def _resource(resource: ResourceView) -> Page:
         *((("possible owners", ", ".join(resource.possible_owners)),) if resource.possible_owners else ()),
     )
     secrets = ((name, "(missing)" if name in resource.secrets_missing else "(set)") for name in resource.secrets)
-    return Page((Section(facts=details), *_properties(resource.settings, *secrets)))
+    return Page((Section(details=details), *_properties(resource.settings, *secrets)))
 
 
 def _quorum(found: QuorumView) -> Page:
@@ -423,7 +423,7 @@ def _quorum(found: QuorumView) -> Page:
         for voter in found.voters
     )
     table = Table(("voter", "kind", "state", "votes", "quorum if it fails now"), rows)
-    return Page((Section(facts=tuple(details)), Section("Voters", table=table), Section(sentences=found.sentences)))
+    return Page((Section(details=tuple(details)), Section("Voters", table=table), Section(sentences=found.sentences)))
 
 
 def _sets(sets: tuple[GroupSetView, ...]) -> Table:
@@ -474,7 +474,7 @@ _PAGES: Final = {
     **_entry(FenceTest, _fencing),
     **_entry(NetworkList, lambda value: _table_page(network_table(value.networks))),
     **_entry(InterfaceList, lambda value: _table_page(interface_table(value.interfaces))),
-    **_entry(PathMatrix, matrix_page),
+    **_entry(PathMatrix, heartbeat_matrix_page),
     **_entry(NetworkView, network_page),
     **_entry(InterfaceView, interface_page),
     **_entry(NodeView, _node),

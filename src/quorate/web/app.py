@@ -20,7 +20,7 @@ from starlette.routing import Mount
 from starlette.staticfiles import StaticFiles
 
 from quorate.model.history.changes import PastChangeView
-from quorate.output.changes import change_line
+from quorate.output.changes import change_entry
 from quorate.output.checks import checks_table
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import incident_page as incident_text
@@ -314,7 +314,7 @@ class Console:
         summary = await self._renderer.summary(session)
         reading = self._daemon.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS + 1), **query)
         changes = await (
-            history_or_empty(reading) if summary.is_old else reading
+            history_or_empty(reading) if summary.is_stale else reading
         )  # without a majority, the page says so
         page = changes.changes[:MAX_ROWS]  # the extra change shows that there is a next page
         last = str(page[-1].revision) if len(changes.changes) > MAX_ROWS else ""
@@ -323,7 +323,7 @@ class Console:
             session,
             summary,
             "changes",
-            content=tuple(change_line(summary.clock, change) for change in page),
+            content=tuple(change_entry(summary.clock, change) for change in page),
             total=changes.total,
             about=about,
             text=asked.get("text", ""),

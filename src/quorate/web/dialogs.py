@@ -22,7 +22,7 @@ from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem, error
 from quorate.model.resources.node_values import OVERRIDE_SEPARATOR
-from quorate.output.actions import consequences
+from quorate.output.actions import action_effects
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
@@ -156,10 +156,10 @@ class Dialogs:
         at_field = {where: problem for problem in reversed(problems) if (where := _field_of(problem, names))}
         found, store = None, summary.status.store
         if preview is not None:
-            found = consequences(preview, len(summary.status.groups))
+            found = action_effects(preview, len(summary.status.groups))
             if dialog.section == "nodes" and preview.further_losses is None:
                 votes = f"{len(store.voters_up)} of {len(store.voters)} are up, {store.majority} are needed"
-                found = replace(found, facts=(*found.facts, ("Voters now", votes)))
+                found = replace(found, details=(*found.details, ("Voters now", votes)))
         return self._show(
             "change.html",
             session,

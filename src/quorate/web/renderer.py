@@ -9,9 +9,9 @@ from starlette.responses import HTMLResponse, Response
 
 from quorate.model.text.formatting import capitalize_sentence, format_duration_ms, humanize_identifier, join_names
 from quorate.output.actions import menu_actions
-from quorate.output.cluster_summary import MAX_DOTS, ClusterSummary, summarize
+from quorate.output.cluster_summary import MAX_VOTER_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text
-from quorate.output.times import Clock, month_name
+from quorate.output.times import DisplayClock, month_name
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import WhoAmI
 from quorate.schema.previews import Forecast
@@ -46,7 +46,7 @@ class Renderer:
             course=drawing.phase_bar,
             remedy_of=remedy_of,
             acts_of=menu_actions,
-            MOST_DOTS=MAX_DOTS,
+            MOST_DOTS=MAX_VOTER_DOTS,
         )
 
     async def summary(self, session: str) -> ClusterSummary:
@@ -57,7 +57,7 @@ class Renderer:
             self._views.read_if_ready(session, me, "/v1/forecast", Forecast),
             self._views.read(session, me, "/v1/incidents", IncidentList),
         )
-        clock = Clock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
+        clock = DisplayClock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
         return summarize(status, me, forecast or Forecast(as_of=status.as_of, losses=()), incidents, clock)
 
     def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.output.validation import machine_result, problems_of, result_of
+from quorate.output.validation import machine_result, overall_result, report_problems
 from quorate.schema.validation import ValidationReport
 from quorate.web.templating import create_environment
 
@@ -14,8 +14,8 @@ def report_as_html(report: ValidationReport) -> str:
         .get_template("validation.html")
         .render(
             report=report,
-            result=result_of(report),
+            result=overall_result(report),
             machine_result=machine_result,
-            problems=problems_of(report),
+            problems=report_problems(report),
         )
     )

@@ -15,13 +15,13 @@ from starlette.responses import Response
 from quorate.model.problems import Problem, error, has_errors
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.service_templates import (
-    NODE_PREFIX,
-    TEMPLATES,
-    changes_of,
+    NODE_FIELD_PREFIX,
+    SERVICE_TEMPLATES,
     equivalent_command,
-    equivalent_file,
-    resources_of,
-    template_of,
+    equivalent_config_file,
+    selected_template,
+    service_creation_requests,
+    service_resources,
     validate_answers,
 )
 from quorate.schema.can_run import CanRunResponse
@@ -55,13 +55,13 @@ class Wizards:
         """Show a step of the wizard that makes a service highly available, or create the service."""
         nodes = tuple(node.name for node in summary.status.nodes)
         answers = _with_exclusions(answers, nodes)
-        step, template = _step(answers), template_of(answers)
-        has_node = any(answers.get(NODE_PREFIX + node) != "never" for node in nodes)
+        step, template = _step(answers), selected_template(answers)
+        has_node = any(answers.get(NODE_FIELD_PREFIX + node) != "never" for node in nodes)
         if not has_node:
             step = min(step, 3)  # the last step must not ignore that all nodes are excluded
         if step == len(STEPS):
-            asked = () if answers.get("do") == "it" else resources_of(answers)
-            chosen = [node for node in nodes if answers.get(NODE_PREFIX + node) != "never"]
+            asked = () if answers.get("do") == "it" else service_resources(answers)
+            chosen = [node for node in nodes if answers.get(NODE_FIELD_PREFIX + node) != "never"]
             note = (await self._preflight(session, asked)).unresolved(chosen)
             warnings, _ = await self._check(session, {**answers, "lease_ms": ""})
             leases = summary.status.lease_choices if any(one.code == "lease_not_chosen" for one in warnings) else ()
@@ -70,7 +70,7 @@ class Wizards:
         problems, preview, findings = tuple[Problem, ...](), None, Findings()
         if step > 1:
             (problems, preview), findings = await asyncio.gather(
-                self._check(session, answers), self._preflight(session, resources_of(answers))
+                self._check(session, answers), self._preflight(session, service_resources(answers))
             )
         if step == 2 and not answers.get("name"):
             problems = ()  # the first field has not been filled in yet
@@ -80,7 +80,7 @@ class Wizards:
         at_field = {one.where.rpartition(".")[2]: one for one in reversed(problems)}  # the first problem wins
         if step == 3 and has_errors(one for one in problems if not OWNER_SETTINGS.intersection(one.where.split("."))):
             step = 2  # the settings must be valid first
-        resources = resources_of(answers) if answers.get("name") else ()
+        resources = service_resources(answers) if answers.get("name") else ()
         order = {one.name: number for number, one in enumerate(reversed(resources))}
         page = self._show(
             "wizard.html",
@@ -90,12 +90,12 @@ class Wizards:
             here=SERVICE_WIZARD_PATH,
             steps=STEPS,
             step=step,
-            templates=TEMPLATES,
+            templates=SERVICE_TEMPLATES,
             template=template,
             answers=answers,
             kept=_hidden_fields(answers, names if step == 2 else set()),
             nodes=nodes,
-            node_prefix=NODE_PREFIX,
+            node_prefix=NODE_FIELD_PREFIX,
             at_field=at_field,
             is_routed=any(answers.get(one.name) for one in template.questions if one.is_routing),
             findings=findings,
@@ -110,11 +110,11 @@ class Wizards:
             ),
             starts_on=next((one.target for one in preview.steps if one.what == "place"), "") if preview else "",
             commands=(equivalent_command(answers),) if answers.get("name") else (),
-            file=equivalent_file(answers) if answers.get("name") else "",
+            file=equivalent_config_file(answers) if answers.get("name") else "",
         )
         # The Back button can only redisplay the response to a form if the browser may cache it. But a page with a
         # password must never be cached.
-        if not any(answers.get(one.name) for known in TEMPLATES for one in known.questions if one.is_secret):
+        if not any(answers.get(one.name) for known in SERVICE_TEMPLATES for one in known.questions if one.is_secret):
             page.headers["cache-control"] = "private, no-cache"
         return page
 
@@ -165,7 +165,7 @@ class Wizards:
         return findings_of(filter(None, await asyncio.gather(*map(check, resources))))
 
     async def _check(self, session: str, answers: Mapping[str, str]) -> tuple[tuple[Problem, ...], Preview | None]:
-        body = SeveralChanges(changes=changes_of(answers, resources_of(answers)))
+        body = SeveralChanges(changes=service_creation_requests(answers, service_resources(answers)))
         try:
             answer = await self._daemon.change(session, "POST", "/v1/changes", body, preview="true")
         except RequestFailed as refused:
@@ -181,10 +181,10 @@ def _step(answers: Mapping[str, str]) -> int:
 def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mapping[str, str]:
     """Apply the node exclusions to the form values. This also completes step 3 (Nodes)."""
     if not answers.get("exclude"):  # a replicated disk names its nodes even if none is excluded
-        return {**{NODE_PREFIX + node: "" for node in nodes if answers.get("replicated")}, **answers}
+        return {**{NODE_FIELD_PREFIX + node: "" for node in nodes if answers.get("replicated")}, **answers}
     excluded = answers["exclude"].split(",")
-    chosen = {f"{NODE_PREFIX}{node}": answers.get(f"{NODE_PREFIX}{node}", "") for node in nodes}
-    return {**answers, **chosen, **{f"{NODE_PREFIX}{node}": "never" for node in excluded}}
+    chosen = {f"{NODE_FIELD_PREFIX}{node}": answers.get(f"{NODE_FIELD_PREFIX}{node}", "") for node in nodes}
+    return {**answers, **chosen, **{f"{NODE_FIELD_PREFIX}{node}": "never" for node in excluded}}
 
 
 def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice, ...]) -> Dialog:
@@ -200,7 +200,9 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
         back=f"/groups/{quote(name)}",
         command=equivalent_command(answers),
         section="groups",
-        body=SeveralChanges(changes=changes_of(answers, resources_of(answers)), title=f"Create {name}"),
+        body=SeveralChanges(
+            changes=service_creation_requests(answers, service_resources(answers)), title=f"Create {name}"
+        ),
         kept={**_hidden_fields(answers, {"start", "lease_ms"}), "step": str(len(STEPS))},
         note=note,
         former_step=len(STEPS) - 1,
@@ -213,7 +215,7 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
             ),
             *((lease,) if leases else ()),
         )
-        if resources_of(answers)
+        if service_resources(answers)
         else (),
         role="administrator",
     )

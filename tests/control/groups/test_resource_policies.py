@@ -33,7 +33,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 from quorate.model.text.formatting import format_repeat_count
 from quorate.node.service.host_connection import flags_from_report
-from quorate.output.views import page_of
+from quorate.output.views import to_page
 from quorate.schema.groups import MoveRequest
 from quorate.schema.resources import ResourceChange
 from quorate.wire import host_channel as channel
@@ -152,7 +152,7 @@ async def test_status_shows_restarts_and_warns_of_repeated_ones_for_a_while(worl
     for restarts, failed_at_s, warnings in ((1, now_s, 0), (3, now_s, 1), (3, now_s - 3600, 0)):
         await report(world, app=ResourceStatus(state="online", restarts=restarts, failed_at_s=failed_at_s))
         assert len(problems_of_groups(world)) == warnings
-        assert f"app restarted {format_repeat_count(restarts)}" in str(page_of(cluster_status(world)))
+        assert f"app restarted {format_repeat_count(restarts)}" in str(to_page(cluster_status(world)))
 
 
 async def test_failing_check_is_a_warning_if_it_is_new_and_an_outage_if_it_is_proven(world: NodeInMemory) -> None:

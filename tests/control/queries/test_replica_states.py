@@ -15,9 +15,9 @@ from quorate.model import keys
 from quorate.model.cluster.drills import Drill
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.replication import Lag
-from quorate.output.cluster_summary import served_indicator
+from quorate.output.cluster_summary import availability_indicator
 from quorate.output.render import plain_lines
-from quorate.output.views import page_of
+from quorate.output.views import to_page
 
 FAR = Lag(size_bytes=200 << 20, age_s=7)
 
@@ -89,10 +89,10 @@ async def test_what_if_says_for_which_replica_a_failover_would_wait(world: NodeI
         await database.reports(node, position=(1, 9), highest=(1, 9))
     await database.details(1, lags={"node2": FAR})
     delay = "but the failover waits until node2 has replayed its WAL (it is 200 MiB, 7 s behind)"
-    text = "\n".join(plain_lines(page_of(preview_node_loss(world, "node1"))))
+    text = "\n".join(plain_lines(to_page(preview_node_loss(world, "node1"))))
     assert "group db moves from node1 to node3" in text
     assert delay in text
-    assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(page_of(forecast_failures(world))))
+    assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(to_page(forecast_failures(world))))
 
 
 async def test_what_if_says_that_commits_would_wait_without_the_last_required_replica(world: NodeInMemory) -> None:
@@ -100,10 +100,10 @@ async def test_what_if_says_that_commits_would_wait_without_the_last_required_re
     assert not preview_node_loss(world, "node2").commits_wait
     await database.relies_on(1, 2)
     words = "commits in group db wait, because too few replicas are left"
-    assert words in "\n".join(plain_lines(page_of(preview_node_loss(world, "node2"))))
+    assert words in "\n".join(plain_lines(to_page(preview_node_loss(world, "node2"))))
     found = forecast_failures(world)
     assert [loss.lost for loss in found.losses if loss.commits_wait] == ["node2"]
-    assert f"without node2: {words}" in "\n".join(plain_lines(page_of(found)))
+    assert f"without node2: {words}" in "\n".join(plain_lines(to_page(found)))
 
 
 async def test_drill_may_not_kill_a_node_without_which_commits_would_wait(world: NodeInMemory) -> None:
@@ -119,19 +119,19 @@ async def test_drill_may_not_kill_a_node_without_which_commits_would_wait(world:
 
 async def test_console_does_not_say_that_all_is_served_while_commits_wait(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start(required_standbys=1)
-    assert served_indicator(cluster_status(world)).words == "All served"
+    assert availability_indicator(cluster_status(world)).text == "All served"
     await database.reports(1, followers=())
-    assert served_indicator(cluster_status(world)).words == "has commits that wait for replicas"
+    assert availability_indicator(cluster_status(world)).text == "has commits that wait for replicas"
 
 
 async def test_what_if_counts_no_stalled_replica_after_the_loss_of_the_primary(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start(required_standbys=1)
     for node in (1, 2, 3):
         await database.reports(node, position=(1, 9), highest=(1, 9))
-    assert "commits" not in "\n".join(plain_lines(page_of(preview_node_loss(world, "node1"))))
+    assert "commits" not in "\n".join(plain_lines(to_page(preview_node_loss(world, "node1"))))
     await database.relies_on(1, 2)
     await database.details(3, stall="it is paused")
-    text = "\n".join(plain_lines(page_of(preview_node_loss(world, "node1"))))
+    text = "\n".join(plain_lines(to_page(preview_node_loss(world, "node1"))))
     assert "but commits then wait" in text
     assert "only node2 has a replica of resource server that is not stalled" in text
 

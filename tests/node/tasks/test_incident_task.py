@@ -20,8 +20,8 @@ from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.node.tasks.incidents import MAX_PLANNED_MOVE_RECORDS, IncidentTask
-from quorate.output.changes import change_line
-from quorate.output.times import Clock
+from quorate.output.changes import change_entry
+from quorate.output.times import DisplayClock
 from quorate.schema.groups import MoveRequest
 
 NOW = dt.datetime(2026, 12, 20, tzinfo=dt.UTC)
@@ -97,7 +97,7 @@ async def test_history_and_events_tell_how_a_requested_move_went(world: NodeInMe
     assert [(one.group, one.previous_owner, one.owner, one.duration_ms) for one in shown] == [
         ("web", "node1", "node2", 1500)
     ]
-    assert change_line(Clock(NOW, ""), newest).more == f"new disk; {sentence}"
+    assert change_entry(DisplayClock(NOW, ""), newest).details == f"new disk; {sentence}"
     assert [(event.kind, event.what) for event in world.recent_events(1)] == [("moves_ended", sentence)]
 
 

@@ -87,9 +87,9 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
         return session.print_json(
             {"name": name, "role": role, "expires_at": issued.expires_at, "folder": str(directory_path)}
         )
-    from quorate.output.times import plain_time
+    from quorate.output.times import format_utc_time
 
-    echo(f"{name} can use cluster {issued.cluster} with the role {role} until {plain_time(issued.expires_at)} UTC")
+    echo(f"{name} can use cluster {issued.cluster} with the role {role} until {format_utc_time(issued.expires_at)} UTC")
     echo(
         f"next: copy the directory {directory_path} to ~/.config/quorate/profiles on the machine of {name}, "
         "then delete "

@@ -21,18 +21,18 @@ from quorate.client.endpoints import find_endpoints
 from quorate.model.base import Value
 from quorate.model.problems import Refused
 from quorate.model.text.formatting import pluralize, printable_text
-from quorate.output.actions import ACTIONS, Kind
-from quorate.output.changes import latest_lines
+from quorate.output.actions import ACTIONS, ObjectKind
+from quorate.output.changes import recent_activity
 from quorate.output.cluster_summary import (
     ClusterSummary,
-    Indicator,
+    StatusIndicator,
+    availability_indicator,
     checks_indicator,
     incident_indicator,
     risk_indicator,
-    served_indicator,
 )
 from quorate.output.render import plain_lines
-from quorate.output.views import page_of
+from quorate.output.views import to_page
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
@@ -43,7 +43,7 @@ WIDE_LAYOUT_MIN_COLUMNS: Final = 120
 """The terminal width from which the three status indicators fit on one line."""
 TALL_LAYOUT_MIN_LINES: Final = 30
 """The terminal height from which more of the latest changes are shown."""
-EXPLANATION_TYPES: Final[dict[Kind, type[Value]]] = {
+EXPLANATION_TYPES: Final[dict[ObjectKind, type[Value]]] = {
     "groups": GroupExplanation,
     "nodes": NodeExplanation,
     "resources": ResourceExplanation,
@@ -150,11 +150,11 @@ class TopApp(App[None]):
                 self.screen.refresh_preview()
         changes = self._feed.state.changes if self._feed.state is not None else None
         if changes is not None:
-            lines = latest_lines(summary.clock, changes, summary.incidents)[
+            lines = recent_activity(summary.clock, changes, summary.incidents)[
                 : 3 if self.size.height < TALL_LAYOUT_MIN_LINES else 6
             ]
             latest = [Content.assemble(("LATEST", "bold"))]
-            latest += [Content(printable_text(f"{one.at}  {one.what}  {one.more}")) for one in lines]
+            latest += [Content(printable_text(f"{one.at}  {one.what}  {one.details}")) for one in lines]
             self.query_one("#latest", Static).update(Content("\n").join(latest))
 
     def _show_title(self) -> None:
@@ -163,30 +163,34 @@ class TopApp(App[None]):
             return
         title = self.query_one("#title", Static)
         title.update(Content(self._title(summary)))
-        title.set_class(summary.is_old, "is-old")
-        self.query_one(RowList).set_class(summary.is_old, "is-old")
+        title.set_class(summary.is_stale, "is-old")
+        self.query_one(RowList).set_class(summary.is_stale, "is-old")
         self.query_one("#answers", Static).update(self._indicators(summary))
 
     def _title(self, summary: ClusterSummary) -> str:
         status, as_of = summary.status, summary.status.as_of
         if self._feed.problems:
             return f"{as_of.answered_by} does not respond. As of {summary.age_s:.0f} s ago. Connecting again…"
-        if summary.is_old:
+        if summary.is_stale:
             return f"{as_of.answered_by} has no majority, and what you see is {summary.age_s:.0f} s old."
         counts = f"{pluralize(len(status.nodes), 'node')}, {pluralize(len(status.groups), 'group')}"
         where = f"{status.name} / {self._scope.name}" if self._scope.name else f"{status.name}   {counts}"
         return printable_text(f"{where}   {summary.freshness}")
 
     def _indicators(self, summary: ClusterSummary) -> Content:
-        calm = Indicator("off", "Nothing else at risk") if summary.missing else Indicator("on", "Nothing at risk")
+        calm = (
+            StatusIndicator("off", "Nothing else at risk")
+            if summary.down_group_count
+            else StatusIndicator("on", "Nothing at risk")
+        )
         risk = risk_indicator(summary.forecast) or calm
         if self._feed.forecast is None:
-            risk = Indicator("half", "Looking for risks…")
-        last = incident_indicator(summary.incidents, summary.clock) or Indicator("on", "No failures yet")
+            risk = StatusIndicator("half", "Looking for risks…")
+        last = incident_indicator(summary.incidents, summary.clock) or StatusIndicator("on", "No failures yet")
         parts = list[Content]()
-        for one in (served_indicator(summary.status), checks_indicator(summary.status) or risk, last):
-            character, style = STATE_ICONS["old" if summary.is_old else one.sign]
-            words = printable_text(f"{one.name} {one.words}".strip())
+        for one in (availability_indicator(summary.status), checks_indicator(summary.status) or risk, last):
+            character, style = STATE_ICONS["old" if summary.is_stale else one.icon]
+            words = printable_text(f"{one.name} {one.text}".strip())
             parts.append(Content.assemble((character, style), f" {words}"))
         gap, width = Content("   "), self.size.width - 2
         if self.size.width >= WIDE_LAYOUT_MIN_COLUMNS:
@@ -262,13 +266,13 @@ class TopApp(App[None]):
         if row is not None and row.kind is not None:
             self.run_worker(self._explain(row.kind, row.name), exclusive=True, group="explain")
 
-    async def _explain(self, kind: Kind, name: str) -> None:
+    async def _explain(self, kind: ObjectKind, name: str) -> None:
         try:
             found = await self._cluster.fetch(EXPLANATION_TYPES[kind], kind, name, "explanation")
         except (CallFailed, Refused) as failure:
             await self.push_screen(TextDialog(name, "\n".join(problem_lines(one).plain for one in failure.problems)))
             return
-        await self.push_screen(TextDialog(f"Explanation of {kind[:-1]} {name}", "\n".join(plain_lines(page_of(found)))))
+        await self.push_screen(TextDialog(f"Explanation of {kind[:-1]} {name}", "\n".join(plain_lines(to_page(found)))))
 
     @on(RowList.MenuRequested)
     async def action_act(self) -> None:
@@ -286,7 +290,7 @@ class TopApp(App[None]):
         if row is not None and row.kind == "groups":
             self._open_action_dialog(row.kind, row.name, "move")
 
-    def _open_action_dialog(self, kind: Kind, name: str, verb: str) -> None:
+    def _open_action_dialog(self, kind: ObjectKind, name: str, verb: str) -> None:
         summary = self._feed.summary()
         if not verb or summary is None:
             return

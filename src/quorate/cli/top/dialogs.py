@@ -19,7 +19,7 @@ from quorate.cli.top.rows import STATE_ICONS
 from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.text.formatting import printable_text
-from quorate.output.actions import ACTIONS, Consequences, Kind, action_path, command_line, consequences
+from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, action_path, command_line
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 
@@ -86,7 +86,7 @@ class ActionMenu(Dialog[str]):
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,a,q", "close")]
 
-    def __init__(self, kind: Kind, name: str) -> None:
+    def __init__(self, kind: ObjectKind, name: str) -> None:
         super().__init__()
         self._kind, self._object = kind, name
 
@@ -126,7 +126,9 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         Binding("pagedown", "page(1)"),
     ]
 
-    def __init__(self, cluster: AsyncCluster, kind: Kind, name: str, verb: str, other_nodes: tuple[str, ...]) -> None:
+    def __init__(
+        self, cluster: AsyncCluster, kind: ObjectKind, name: str, verb: str, other_nodes: tuple[str, ...]
+    ) -> None:
         super().__init__()
         self._cluster, self._kind, self._object, self._verb = cluster, kind, name, verb
         self._action = ACTIONS[kind, verb]
@@ -144,7 +146,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
                 yield Static(Content(self._action.note), classes="note")
             for choice in self._choices:
                 with Horizontal(classes="field"):
-                    yield Label(Content(choice.words))
+                    yield Label(Content(choice.label))
                     values = [(words, value) for value, words in choice.values]
                     yield Select(values, id=choice.name, allow_blank=False, compact=True)
             with Horizontal(classes="field"):
@@ -243,7 +245,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         self._preview_digest = answer.preview.digest
         parts = [Content.assemble((notice, "bold $warning"))] if notice else []
         width = min(self.app.size.width, MAX_DIALOG_COLUMNS) - DIALOG_MARGIN_COLUMNS
-        parts += [_consequences(consequences(answer.preview), width), *map(problem_lines, answer.warnings)]
+        parts += [_consequences(action_effects(answer.preview), width), *map(problem_lines, answer.warnings)]
         self.query_one("#consequences", Static).update(Content("\n").join(parts))
         self.query_one("#apply").disabled = False
 
@@ -254,11 +256,11 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         self.query_one("#apply").disabled = True
 
 
-def _consequences(found: Consequences, width: int) -> Content:
+def _consequences(found: ActionEffects, width: int) -> Content:
     character, style = STATE_ICONS["risk" if found.is_bad else "on"]
     lines = [Content.assemble((f"{character} ", style), (printable_text(found.summary), "bold"))]
     for row in found.rows:
-        lines.append(Content.assemble(f"  {row.group}: ", (row.goes, "bold $warning" if row.is_bad else "bold")))
+        lines.append(Content.assemble(f"  {row.group}: ", (row.effect, "bold $warning" if row.is_bad else "bold")))
         lines += [Content.assemble((wrap_text(f"    {printable_text(row.why)}", width), "dim"))] if row.why else []
-    lines += [Content(f"  {name}: {words}") for name, words in found.facts]
+    lines += [Content(f"  {name}: {words}") for name, words in found.details]
     return Content("\n").join(lines)

@@ -19,7 +19,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.base import replace as with_fields
 from quorate.model.problems import Problem, Refused
 from quorate.output.cluster_summary import ClusterSummary, summarize
-from quorate.output.times import Clock
+from quorate.output.times import DisplayClock
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import AsOf, ClusterStatus, NodeList, WhoAmI
@@ -67,7 +67,7 @@ class ClusterFeed:
         status, as_of = known.status, known.status.as_of
         age_s = as_of.age_s + time.monotonic() - known.read_s
         me = with_fields(known.me, as_of=with_fields(as_of, age_s=age_s))
-        clock = Clock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
+        clock = DisplayClock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
         forecast = self.forecast or Forecast(as_of=as_of, losses=())
         return summarize(status, me, forecast, known.incidents, clock)
 

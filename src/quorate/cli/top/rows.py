@@ -13,9 +13,15 @@ from quorate.model.text.formatting import (
     pluralize,
     printable_text,
 )
-from quorate.output.actions import Kind
+from quorate.output.actions import ObjectKind
 from quorate.output.badges import Badge, group_badge, node_badge, resource_badge
-from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, without_failover_target
+from quorate.output.cluster_summary import (
+    ClusterSummary,
+    failover_targets,
+    groups_without_failover_target,
+    is_online_or_stopped,
+    node_loss_forecasts,
+)
 from quorate.output.instances import location_text, runs_on
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 
@@ -46,7 +52,7 @@ class Row(LocalValue):
     """A table row for a node, group or resource, or a heading if `kind` is None."""
 
     cells: tuple[Cell, ...]
-    kind: Kind | None = None
+    kind: ObjectKind | None = None
     name: str = ""
     detail: str = ""
     """A full sentence about the object, because cells are truncated on a narrow screen."""
@@ -55,7 +61,7 @@ class Row(LocalValue):
 class ViewScope(LocalValue):
     """What `quorate top` currently lists: the whole cluster, or the contents of one node or group."""
 
-    kind: Kind | None = None
+    kind: ObjectKind | None = None
     name: str = ""
 
 
@@ -95,7 +101,7 @@ def _heading(*words: str) -> Row:
 def _node(summary: ClusterSummary, node: NodeView) -> Row:
     sign = (
         ("old", f"was {humanize_identifier(node.state)}")
-        if summary.is_old and node.state != "suspended"
+        if summary.is_stale and node.state != "suspended"
         else node_badge(node)
     )
     cells = (
@@ -111,7 +117,7 @@ def _node(summary: ClusterSummary, node: NodeView) -> Row:
 def _node_outlook(summary: ClusterSummary, node: NodeView) -> str:
     if node.quarantined_until:
         return f"It is kept out until {summary.clock.when(node.quarantined_until)}"
-    loss = next((one for one in node_losses(summary.forecast) if one.lost == node.name), None)
+    loss = next((one for one in node_loss_forecasts(summary.forecast) if one.lost == node.name), None)
     if loss is None:
         return node.attestation
     if not loss.keeps_majority:
@@ -122,7 +128,7 @@ def _node_outlook(summary: ClusterSummary, node: NodeView) -> str:
 
 
 def _groups(summary: ClusterSummary, groups: Iterable[GroupView]) -> tuple[Row, list[Row]]:
-    following, risky = next_owners(summary.forecast), without_failover_target(summary.forecast)
+    following, risky = failover_targets(summary.forecast), groups_without_failover_target(summary.forecast)
     rows = [
         _group(summary, group, following.get(group.name, ""), risky.get(group.name, []))
         for group in sorted(groups, key=lambda group: group.name)
@@ -132,8 +138,8 @@ def _groups(summary: ClusterSummary, groups: Iterable[GroupView]) -> tuple[Row, 
 
 def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: list[str]) -> Row:
     changed_at = max((resource.changed_at for resource in group.resources), default="")
-    sign = group_badge(group.state, group.desired_state, at_risk=bool(fatal), is_old=summary.is_old)
-    if not is_served(group):
+    sign = group_badge(group.state, group.desired_state, at_risk=bool(fatal), is_stale=summary.is_stale)
+    if not is_online_or_stopped(group):
         more = f"{group.owner} has no lease" if group.state == "suspended" else printable_text(_outage_reason(group))
         note = Cell(more, "$warning")
     elif group.desired_state == "offline":
@@ -166,7 +172,7 @@ def _outage_reason(group: GroupView) -> str:
 
 def _resource(summary: ClusterSummary, resource: ResourceView) -> Row:
     sign = resource_badge(resource.state, resource.desired_state)
-    if summary.is_old:
+    if summary.is_stale:
         sign = "old", f"was {humanize_identifier(resource.state)}"
     flags = (words or humanize_identifier(flag) for flag, words in resource.flags.items())
     reason = resource.detail or resource.last_failure or next(flags, "")

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue, replace
 from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
-from quorate.output.alerts import deliveries_text, target_of
+from quorate.output.alerts import deliveries_text, receiver_target
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
 from quorate.web.pages.dialog import Dialog, Field, Form
@@ -59,7 +59,7 @@ class AlertsPage(LocalValue):
 def alerts_page(summary: ClusterSummary, receivers: Iterable[AlertReceiverView], found: AlertList) -> AlertsPage:
     """Return the content of the alerts page."""
     return AlertsPage(
-        tuple((one, target_of(one)) for one in receivers), tuple(_row(summary, alert) for alert in found.alerts)
+        tuple((one, receiver_target(one)) for one in receivers), tuple(_row(summary, alert) for alert in found.alerts)
     )
 
 

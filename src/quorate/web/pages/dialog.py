@@ -13,7 +13,7 @@ from quorate.model.problems import Problem
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import pluralize
-from quorate.output.actions import ACTIONS, OVERRIDE, Action, Kind, action_path, command_line
+from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, Action, ObjectKind, action_path, command_line
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeRequest, SeveralChanges
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
@@ -114,7 +114,7 @@ def action_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSu
 
 
 def _action_dialog(
-    here: str, kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary, form: Form
+    here: str, kind: ObjectKind, name: str, verb: str, action: Action, summary: ClusterSummary, form: Form
 ) -> Dialog:
     nodes = tuple(
         node.name
@@ -124,7 +124,7 @@ def _action_dialog(
     choices = action.choices(nodes)
     offered = {one.name: [value for value, _ in one.values] for one in choices}
     form = {**form, **{key: values[0] for key, values in offered.items() if form.get(key) not in values}}
-    chosen = tuple(Field(one.name, one.words, form[one.name], one.values) for one in choices)
+    chosen = tuple(Field(one.name, one.label, form[one.name], one.values) for one in choices)
     return Dialog(
         title=action.title,
         name=name,
@@ -132,23 +132,23 @@ def _action_dialog(
         path="/".join(("/v1", *(quote(part, safe="") for part in action_path(kind, name, verb)))),
         here=here,
         back=f"/{kind if kind != 'resources' else 'groups'}"
-        if action.ends_object
+        if action.deletes_object
         else f"/{kind}/{quote(name, safe='')}",
         command=command_line(kind, name, verb, action, form),
         section=kind,
         body=action.body({**form, "object": name}),
-        query={**action.query, **(action.override_query if form.get(OVERRIDE) else {})},
+        query={**action.query, **(action.override_query if form.get(OVERRIDE_FIELD) else {})},
         fields=chosen,
-        kept={OVERRIDE: "yes"} if form.get(OVERRIDE) else {},
+        kept={OVERRIDE_FIELD: "yes"} if form.get(OVERRIDE_FIELD) else {},
         note=f"{action.note}{_votes_left(summary, name)}"
         if kind == "nodes" and verb in NODE_STOP_VERBS
         else action.note,
         role=action.role,
         typed_name=name if action.is_irreversible else "",
-        ends_object=action.ends_object,
+        ends_object=action.deletes_object,
         undo=_undo(kind, name, verb, action, summary),
         has_change_id=not action.runs_on_named_node,
-        has_override=bool(action.override) and not form.get(OVERRIDE),
+        has_override=bool(action.override) and not form.get(OVERRIDE_FIELD),
         fenced_node=name if verb == "fence" else "",
     )
 
@@ -160,7 +160,7 @@ def _votes_left(summary: ClusterSummary, node: str) -> str:
     return f" Without its vote, {len(store.voters_up) - 1} voters are up. The majority is {store.majority} now."
 
 
-def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
+def _undo(kind: ObjectKind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
     here = f"/{kind}/{quote(name, safe='')}"
     if verb == "move":
         return _path_back([(one.name, one.owner) for one in summary.status.groups if one.name == name and one.owner])

@@ -8,7 +8,7 @@ from typing import Final, Literal
 from urllib.parse import quote
 
 from quorate.model.base import LocalValue
-from quorate.output.actions import ACTIONS, Kind
+from quorate.output.actions import ACTIONS, ObjectKind
 from quorate.schema.objects import ClusterStatus
 from quorate.schema.properties import PropertyView
 
@@ -29,7 +29,7 @@ PAGES: Final = frozenset(
 class SearchResult(LocalValue):
     """A group, node, network or resource whose name matches a search."""
 
-    kind: Kind | Literal["networks"]
+    kind: ObjectKind | Literal["networks"]
     name: str
 
     @property
@@ -40,7 +40,7 @@ class SearchResult(LocalValue):
 
 def find(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
     """Return the objects whose names contain the text."""
-    names: list[tuple[Kind | Literal["networks"], str]] = [("groups", group.name) for group in status.groups]
+    names: list[tuple[ObjectKind | Literal["networks"], str]] = [("groups", group.name) for group in status.groups]
     names += [("nodes", node.name) for node in status.nodes]
     names += [("networks", network.name) for network in status.networks]
     names += [("resources", resource.full_name) for group in status.groups for resource in group.resources]

@@ -10,10 +10,16 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.output.badges import Badge, group_badge, resource_badge
-from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
-from quorate.output.cluster_summary import ClusterSummary, for_display, groups_at_risk, is_served, next_owners
+from quorate.output.changes import ActivityEntry, recent_activity, taken_offline_text
+from quorate.output.cluster_summary import (
+    ClusterSummary,
+    failover_targets,
+    groups_at_risk,
+    is_online_or_stopped,
+    with_display_state,
+)
 from quorate.output.instances import location_text
-from quorate.output.replicas import lag_text, notes_of
+from quorate.output.replicas import lag_text, replica_notes_text
 from quorate.output.times import DAY_S
 from quorate.schema.dependencies import DependencyView, GroupDependencies
 from quorate.schema.explanations import GroupExplanation
@@ -89,13 +95,13 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
     `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page starts after the group `after`.
     """
     risky = groups_at_risk(summary)
-    next_nodes = next_owners(summary.forecast)
+    next_nodes = failover_targets(summary.forecast)
     groups = sorted(summary.status.groups, key=lambda group: group.name)
     wanted = text.casefold()
     found = [
         group
         for group in groups
-        if (shown != "unserved" or not is_served(group))
+        if (shown != "unserved" or not is_online_or_stopped(group))
         and (shown != "at-risk" or group.name in risky)
         and (shown != "moved" or _has_moved(summary, group))
         and any(wanted in word.casefold() for word in _search_terms(group))
@@ -107,7 +113,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
     rows = tuple(
         GroupRow(
             group.name,
-            group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
+            group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_stale=summary.is_stale),
             group.owner,
             group.name in risky,
             next_nodes.get(group.name, ""),
@@ -127,7 +133,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
         shown,
         text,
         len(groups),
-        sum(not is_served(group) for group in groups),
+        sum(not is_online_or_stopped(group) for group in groups),
         len(risky),
         sum(_has_moved(summary, group) for group in groups),
         _summary(groups, len(risky)),
@@ -198,7 +204,7 @@ class GroupPage(LocalValue):
     """A description of where a cloned group runs. Empty for other groups."""
     copies: tuple[tuple[CloneInstanceView, Badge], ...]
     settings: tuple[tuple[str, str], ...]
-    history: tuple[ChangeLine, ...]
+    history: tuple[ActivityEntry, ...]
 
 
 def group_page(
@@ -211,12 +217,12 @@ def group_page(
     log: LogExcerpt | None,
 ) -> GroupPage:
     """Return the content of a group's page."""
-    group = for_display(group, summary.clock)
+    group = with_display_state(group, summary.clock)
     states = {node.name: node.state for node in summary.status.nodes}
     trouble = group_panel(summary, group, found, log)
     is_told = trouble is not None and trouble.headline == found.headline
     ordered, lanes, lines = _in_start_order(dependencies.resources)
-    sign = group_badge(group.state, group.desired_state, is_old=summary.is_old)
+    sign = group_badge(group.state, group.desired_state, is_stale=summary.is_stale)
     taken = taken_offline_text(summary.clock, changes, group.name) if sign[0] == "off" else ""
     resources = {resource.name: resource for resource in group.resources}
     return GroupPage(
@@ -228,13 +234,13 @@ def group_page(
         is_wanted=group.desired_state == "online",
         is_running=group.state == "online",
         trouble=trouble,
-        headline="" if is_told or summary.is_old else found.headline,
+        headline="" if is_told or summary.is_stale else found.headline,
         why=found.why_here if is_told else (*found.why_not_running, *found.why_here, *found.waits_for, *found.due_now),
         resources=tuple(_resource_row(summary, resources[name]) for name in ordered if name in resources),
         lanes=lanes,
         lines=lines,
         replication=group.replication,
-        replica_notes=tuple((lag_text(one), notes_of(one)) for one in group.replication.replicas)
+        replica_notes=tuple((lag_text(one), replica_notes_text(one)) for one in group.replication.replicas)
         if group.replication
         else (),
         places=tuple(
@@ -249,12 +255,14 @@ def group_page(
         copies=tuple(
             (
                 one,
-                group_badge(one.state, "online", is_old=summary.is_old) if one.state != "offline" else ("off", "none"),
+                group_badge(one.state, "online", is_stale=summary.is_stale)
+                if one.state != "offline"
+                else ("off", "none"),
             )
             for one in (group.copies.nodes if group.copies else ())
         ),
         settings=_settings(group, len(summary.status.nodes)),
-        history=tuple(latest_lines(summary.clock, changes, incidents.incidents)),
+        history=tuple(recent_activity(summary.clock, changes, incidents.incidents)),
     )
 
 

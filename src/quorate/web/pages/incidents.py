@@ -8,9 +8,9 @@ from collections.abc import Iterable
 from quorate.model.base import LocalValue
 from quorate.model.monitoring.incident import IncidentEntry, IncidentNote, PhaseDurations
 from quorate.model.text.formatting import humanize_identifier
-from quorate.output.changes import ChangeLine, change_line, incident_line
+from quorate.output.changes import ActivityEntry, change_entry, incident_entry
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.output.incidents import headline, outcome
+from quorate.output.incidents import incident_headline, incident_outcome
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 
@@ -33,7 +33,7 @@ class IncidentPage(LocalValue):
     at: str
     still_down: str
     """The node that failed, if it is still down."""
-    before: tuple[tuple[str, ChangeLine], ...]
+    before: tuple[tuple[str, ActivityEntry], ...]
     """What preceded the incident: the last change and the previous incident."""
     courses: tuple[GroupOutage, ...]
     whole_ms: float
@@ -54,8 +54,8 @@ def incident_page(summary: ClusterSummary, found: IncidentView, changes: PastCha
     step_s = max(1, math.ceil(longest_s / 7))
     scale = tuple(f"{number * step_s} s" for number in range(7))
     return IncidentPage(
-        headline(found),
-        outcome(found),
+        incident_headline(found),
+        incident_outcome(found),
         summary.clock.when(found.at),
         next((one.name for one in summary.status.nodes if one.name in found.nodes and one.state == "down"), ""),
         tuple(_before(summary, found, changes)),
@@ -68,13 +68,13 @@ def incident_page(summary: ClusterSummary, found: IncidentView, changes: PastCha
     )
 
 
-def _before(summary: ClusterSummary, found: IncidentView, changes: PastChanges) -> Iterable[tuple[str, ChangeLine]]:
+def _before(summary: ClusterSummary, found: IncidentView, changes: PastChanges) -> Iterable[tuple[str, ActivityEntry]]:
     change = next((one for one in changes.changes if one.record.at < found.at), None)
     if change is not None:
-        yield "Last change", change_line(summary.clock, change)
+        yield "Last change", change_entry(summary.clock, change)
     incident = next((one for one in summary.incidents if one.at < found.at), None)
     if incident is not None:
-        yield "Last incident", incident_line(summary.clock, incident)
+        yield "Last incident", incident_entry(summary.clock, incident)
 
 
 def _total_ms(durations: PhaseDurations) -> float:

@@ -7,8 +7,8 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.text.formatting import pluralize
 from quorate.output.badges import Badge, group_badge, node_badge
-from quorate.output.changes import ChangeLine, latest_lines
-from quorate.output.cluster_summary import ClusterSummary, node_losses
+from quorate.output.changes import ActivityEntry, recent_activity
+from quorate.output.cluster_summary import ClusterSummary, node_loss_forecasts
 from quorate.schema.explanations import NodeExplanation
 from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.history import PastChanges
@@ -88,7 +88,7 @@ class NodePage(LocalValue):
     """The capacity that is left for more groups."""
     loss: LossView | None
     voters_left: int
-    history: tuple[ChangeLine, ...]
+    history: tuple[ActivityEntry, ...]
 
 
 def node_page(
@@ -100,14 +100,14 @@ def node_page(
     changes: PastChanges,
 ) -> NodePage:
     """Return the content of a node's page."""
-    loss = next((one for one in node_losses(summary.forecast) if one.lost == node.name), None)
+    loss = next((one for one in node_loss_forecasts(summary.forecast) if one.lost == node.name), None)
     goes = {step.group: step.target for step in loss.moves if step.what == "move"} if loss is not None else {}
     known = {group.name: group for group in summary.status.groups}
     groups = tuple(
         HostedGroup(
             one.group,
             group_badge(
-                one.state, known[one.group].desired_state if one.group in known else "online", is_old=summary.is_old
+                one.state, known[one.group].desired_state if one.group in known else "online", is_stale=summary.is_stale
             ),
             summary.clock.when(known[one.group].since) if one.group in known and known[one.group].since else "",
             "; ".join(one.why),
@@ -137,6 +137,6 @@ def node_page(
         loss=loss,
         voters_left=len(set(summary.status.store.voters_up) - {node.name}),
         history=tuple(
-            latest_lines(summary.clock, changes, tuple(one for one in summary.incidents if node.name in one.nodes))
+            recent_activity(summary.clock, changes, tuple(one for one in summary.incidents if node.name in one.nodes))
         ),
     )

@@ -10,20 +10,20 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, Severity
 from quorate.model.text.formatting import capitalize_sentence, join_names, pluralize
 from quorate.output.badges import group_badge, node_badge
-from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
+from quorate.output.changes import ActivityEntry, recent_activity, taken_offline_text
 from quorate.output.cluster_summary import (
     ClusterSummary,
-    Indicator,
-    fatal_losses,
+    StatusIndicator,
+    availability_indicator,
+    groups_without_failover_target,
     incident_indicator,
     is_in_transition,
-    is_served,
-    node_losses,
-    served_indicator,
-    unserved_groups,
-    without_failover_target,
+    is_online_or_stopped,
+    node_loss_forecasts,
+    quorum_critical_nodes,
+    unavailable_groups,
 )
-from quorate.output.incidents import outcome
+from quorate.output.incidents import incident_outcome
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
@@ -49,7 +49,7 @@ class SummaryCard(LocalValue):
     """A summary card at the top of the page: a question, a short answer and one or two sentences."""
 
     question: str
-    answer: Indicator
+    answer: StatusIndicator
     more: str
     link: str = ""
     link_words: str = ""
@@ -99,7 +99,7 @@ class Overview(LocalValue):
     losses: tuple[LossRow, ...]
     problems: tuple[Problem, ...]
     """Problems that the rest of the page does not show."""
-    latest: tuple[ChangeLine, ...]
+    latest: tuple[ActivityEntry, ...]
 
 
 def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
@@ -110,7 +110,7 @@ def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
 
 def problem_groups(summary: ClusterSummary) -> list[GroupView]:
     """Return the groups that get a problem panel on the overview."""
-    return [group for group in unserved_groups(summary.status) if not is_in_transition(group)][:MAX_PANELS]
+    return [group for group in unavailable_groups(summary.status) if not is_in_transition(group)][:MAX_PANELS]
 
 
 def overview(
@@ -127,7 +127,7 @@ def overview(
         for instance in group.copies.nodes if group.copies is not None else ():
             if instance.state != "offline":
                 placed.setdefault(instance.node, []).append(replace(group, state=instance.state))
-    risky = without_failover_target(summary.forecast).keys()
+    risky = groups_without_failover_target(summary.forecast).keys()
     explained = problem_groups(summary)
     return Overview(
         (_served_card(summary, offline), _risk_card(summary), _change_card(summary, last)),
@@ -135,7 +135,7 @@ def overview(
         tuple(_column(summary, node, placed.get(node.name, []), risky, last, is_large) for node in status.nodes),
         tuple(_loss_rows(summary)),
         tuple(problem for problem in status.problems if not _is_shown_elsewhere(problem, explained)),
-        tuple(latest_lines(summary.clock, changes, summary.incidents)),
+        tuple(recent_activity(summary.clock, changes, summary.incidents)),
     )
 
 
@@ -158,47 +158,51 @@ def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) ->
     if others:
         names = join_names(others) if len(others) <= MAX_OFFLINE else pluralize(len(others), "group")
         text += f" {names} {'is' if len(others) == 1 else 'are'} offline, as somebody wanted."
-    if summary.is_old:
-        then = "It was" if not unserved_groups(status) else "Not all of it"
+    if summary.is_stale:
+        then = "It was" if not unavailable_groups(status) else "Not all of it"
         text = text.replace(" is ", " was ").replace(" are ", " were ")
-        return SummaryCard(question, Indicator("old", f"{then}, {summary.age_s:.0f} s ago."), text)
+        return SummaryCard(question, StatusIndicator("old", f"{then}, {summary.age_s:.0f} s ago."), text)
     if not status.groups:
-        return SummaryCard(question, Indicator("off", "There is nothing to serve yet."), "This cluster has no groups.")
-    if not unserved_groups(status):
-        return SummaryCard(question, Indicator("on", "Yes, all of it."), text, then="It was.")
-    found = served_indicator(status)
-    words = Indicator(found.sign, f"{found.words}.", found.link, found.name)
+        return SummaryCard(
+            question, StatusIndicator("off", "There is nothing to serve yet."), "This cluster has no groups."
+        )
+    if not unavailable_groups(status):
+        return SummaryCard(question, StatusIndicator("on", "Yes, all of it."), text, then="It was.")
+    found = availability_indicator(status)
+    words = StatusIndicator(found.icon, f"{found.text}.", found.link, found.name)
     return SummaryCard(question, words, text, found.link, f"See {found.name}" if found.name else "See what is not")
 
 
 def _risk_card(summary: ClusterSummary) -> SummaryCard:
     question, fatal, groups = (
         "What is at risk?",
-        fatal_losses(summary.forecast),
-        without_failover_target(summary.forecast),
+        quorum_critical_nodes(summary.forecast),
+        groups_without_failover_target(summary.forecast),
     )
     if not summary.forecast.losses:
         return SummaryCard(
-            question, Indicator("off", "Not known yet."), "The node has not calculated the forecast yet."
+            question, StatusIndicator("off", "Not known yet."), "The node has not calculated the forecast yet."
         )
     if fatal:
-        answer = Indicator("risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster.", "/quorum")
+        answer = StatusIndicator(
+            "risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster.", "/quorum"
+        )
         more = "Too few voters would be left for a majority."
         return SummaryCard(question, answer, more, "/quorum", "See who votes")
     if not groups:
-        if summary.is_old:
-            return SummaryCard(question, Indicator("old", f"Nothing was, {summary.age_s:.0f} s ago."), "")
-        if unserved_groups(summary.status):
+        if summary.is_stale:
+            return SummaryCard(question, StatusIndicator("old", f"Nothing was, {summary.age_s:.0f} s ago."), "")
+        if unavailable_groups(summary.status):
             is_online = any(group.state == "online" for group in summary.status.groups)
             more = "The groups that are online survive the loss of any one node." if is_online else ""
             return SummaryCard(
-                question, Indicator("off", "Nothing else." if is_online else "No group is online."), more
+                question, StatusIndicator("off", "Nothing else." if is_online else "No group is online."), more
             )
         more = "After the loss of any one node, all groups run on other nodes."
-        return SummaryCard(question, Indicator("on", "Nothing."), more, then="Nothing was.")
+        return SummaryCard(question, StatusIndicator("on", "Nothing."), more, then="Nothing was.")
     name, nodes = next(iter(groups.items()))
     if len(groups) > 1:
-        answer = Indicator("risk", f"{len(groups)} groups have no failover target.", "/groups?show=at-risk")
+        answer = StatusIndicator("risk", f"{len(groups)} groups have no failover target.", "/groups?show=at-risk")
         return SummaryCard(
             question, answer, f"They are {join_names(list(groups)[:5])}.", "/groups?show=at-risk", "See them"
         )
@@ -206,24 +210,26 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
         f"If {join_names(nodes, 'or')} is lost, no other node can take it. "
         "The other online groups survive any one loss."
     )
-    answer = Indicator("risk", "has no failover target.", f"/groups/{name}", name)
+    answer = StatusIndicator("risk", "has no failover target.", f"/groups/{name}", name)
     return SummaryCard(question, answer, more, f"/groups/{name}", "See what would help")
 
 
 def _change_card(summary: ClusterSummary, last: IncidentView | None) -> SummaryCard:
     question, found = "What changed last?", incident_indicator(summary.incidents, summary.clock)
     if found is None or last is None:
-        is_well = not unserved_groups(summary.status) and all(node.state != "down" for node in summary.status.nodes)
+        is_well = not unavailable_groups(summary.status) and all(node.state != "down" for node in summary.status.nodes)
         answer = (
-            Indicator("on", "No failures are recorded.") if is_well else Indicator("off", "No failover is recorded.")
+            StatusIndicator("on", "No failures are recorded.")
+            if is_well
+            else StatusIndicator("off", "No failover is recorded.")
         )
         return SummaryCard(question, answer, "The last changes are listed below.")
-    more = f"{capitalize_sentence(outcome(last))}."
+    more = f"{capitalize_sentence(incident_outcome(last))}."
     if down := [node.name for node in summary.status.nodes if node.name in last.nodes and node.state == "down"]:
         more += f" {join_names(down)} {'is' if len(down) == 1 else 'are'} still down."
     return SummaryCard(
         question,
-        Indicator("down", f"{found.words}.", found.link),
+        StatusIndicator("down", f"{found.text}.", found.link),
         more,
         found.link,
         "Read the report",
@@ -246,23 +252,23 @@ def _column(
         left = (PlacedGroup(one.name, *group_badge(one.state, one.desired_state)) for one in here)
         return NodeColumn(node.name, sign, words, True, len(here), (*left, *gone))
     came = {name: one.former for name, one in moved.items() if one.owner == node.name != one.former}
-    shown = [group for group in here if not is_served(group) or group.name in risky] if is_large else here
+    shown = [group for group in here if not is_online_or_stopped(group) or group.name in risky] if is_large else here
     placed = tuple(
         PlacedGroup(
             group.name,
-            *group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
+            *group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_stale=summary.is_stale),
             came_from=came.get(group.name, ""),
         )
         for group in sorted(shown, key=lambda one: one.name)
     )
     return NodeColumn(
-        node.name, "old" if summary.is_old and node.state != "suspended" else sign, words, False, len(here), placed
+        node.name, "old" if summary.is_stale and node.state != "suspended" else sign, words, False, len(here), placed
     )
 
 
 def _loss_rows(summary: ClusterSummary) -> list[LossRow]:
     store = summary.status.store
-    losses, rows = {loss.lost: loss for loss in node_losses(summary.forecast)}, list[LossRow]()
+    losses, rows = {loss.lost: loss for loss in node_loss_forecasts(summary.forecast)}, list[LossRow]()
     for node in summary.status.nodes:
         loss = losses.get(node.name)
         left = len(set(store.voters_up) - {node.name})

@@ -12,12 +12,12 @@ from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.output.badges import node_badge, resource_badge
 from quorate.output.cluster_summary import (
     ClusterSummary,
-    fatal_losses,
+    groups_without_failover_target,
     is_in_transition,
-    is_served,
-    without_failover_target,
+    is_online_or_stopped,
+    quorum_critical_nodes,
 )
-from quorate.output.times import Clock
+from quorate.output.times import DisplayClock
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 from quorate.schema.support import ResourceLog
@@ -64,7 +64,7 @@ class ProblemPanel(LocalValue):
     log: LogExcerpt | None = None
 
 
-def log_excerpt(clock: Clock, resource: ResourceView, found: ResourceLog | None) -> LogExcerpt:
+def log_excerpt(clock: DisplayClock, resource: ResourceView, found: ResourceLog | None) -> LogExcerpt:
     """Format a log for display. `found` is None if the request timed out."""
     link = f"{object_path('resources', resource.full_name)}/log"
     if found is None:
@@ -95,7 +95,7 @@ def group_panel(
     """Return the problem panel of a group that has a problem or would not survive a node failure, or None."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     remedies, failed = tuple(map(remedy_of, found.what_would_help)), failed_resource(group.resources)
-    if failed is not None or not (is_served(group) or is_in_transition(group)):
+    if failed is not None or not (is_online_or_stopped(group) or is_in_transition(group)):
         if failed is not None:
             remedies = _with_settings(remedies, failed)
         elif group.state == "on_hold":
@@ -104,8 +104,8 @@ def group_panel(
             remedies += (_last_resort(summary, group),)
         names = {group.name, *(one.name for one in group.resources)}
         causes = _sentences((*found.why_not_running, *found.waits_for, *found.due_now), names)
-        return ProblemPanel("risk" if is_served(group) else "fail", found.headline, causes, remedies, log)
-    if summary.is_old:
+        return ProblemPanel("risk" if is_online_or_stopped(group) else "fail", found.headline, causes, remedies, log)
+    if summary.is_stale:
         return None
     if warnings := [
         one for one in summary.status.problems if one.code in SHOWN_WARNINGS and is_about_resources(one, group)
@@ -114,10 +114,10 @@ def group_panel(
         return ProblemPanel("risk", told[0], told[1:], tuple(dict.fromkeys(remedy_of(one.remedy) for one in warnings)))
     if group.desired_state == "offline":
         return None
-    if nodes := without_failover_target(summary.forecast).get(group.name):
+    if nodes := groups_without_failover_target(summary.forecast).get(group.name):
         headline = f"If {join_names(nodes, 'or')} is lost, no other node can take {group.name}."
         return ProblemPanel("risk", headline, (), placement_remedies(found, since) or remedies)
-    if fatal := fatal_losses(summary.forecast):
+    if fatal := quorum_critical_nodes(summary.forecast):
         headline = f"If {join_names(fatal, 'or')} is lost, the cluster has no majority, and {group.name} stops."
         store = summary.status.store
         down = [node.name for node in summary.status.nodes if node.voter and node.name not in store.voters_up]

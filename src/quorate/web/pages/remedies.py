@@ -15,7 +15,7 @@ from quorate.model.base import LocalValue
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_property
 from quorate.model.resources.names import full_name
 from quorate.model.text.formatting import capitalize_sentence
-from quorate.output.actions import ACTIONS, Kind
+from quorate.output.actions import ACTIONS, ObjectKind
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
 from quorate.web.pages.dialog import SETTING_PREFIX
@@ -24,7 +24,7 @@ MAX_REMEDIES: Final = 3
 _COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
 _CONDITION: Final = re.compile(r"(^|[.;] )(if|when|to) [^,.;]*$", re.IGNORECASE)
 """Matches the start of a sentence that is incomplete without its command."""
-_KINDS: Final[Mapping[str, Kind]] = {"group": "groups", "node": "nodes", "resource": "resources"}
+_KINDS: Final[Mapping[str, ObjectKind]] = {"group": "groups", "node": "nodes", "resource": "resources"}
 
 
 class Button(LocalValue):
@@ -46,17 +46,17 @@ class Remedy(LocalValue):
     buttons: tuple[Button, ...] = ()
 
 
-def object_path(kind: Kind, name: str) -> str:
+def object_path(kind: ObjectKind, name: str) -> str:
     """Return the path of an object's page."""
     return f"/{kind}/{quote(name, safe='')}"
 
 
-def view_button(kind: Kind, name: str) -> Button:
+def view_button(kind: ObjectKind, name: str) -> Button:
     """Return a button that links to an object's page."""
     return Button(f"See {name}", object_path(kind, name))
 
 
-def action_button(kind: Kind, name: str, verb: str, **query: str) -> Button:
+def action_button(kind: ObjectKind, name: str, verb: str, **query: str) -> Button:
     """Return a button that opens an action's dialog."""
     link = f"{object_path(kind, name)}/{verb}{'?' if query else ''}{urlencode(query)}"
     return Button(f"{ACTIONS[kind, verb].title.replace('{}', name)}…", link)
@@ -124,7 +124,7 @@ _FIXED: Final[Mapping[tuple[str, ...], Button]] = {
 """Buttons for the commands that concern no group, node or resource, by argv prefix."""
 
 
-def _button_for_verb(kind: Kind, name: str, verb: str, options: Sequence[str]) -> Button | None:
+def _button_for_verb(kind: ObjectKind, name: str, verb: str, options: Sequence[str]) -> Button | None:
     verb = "end-maintenance" if "--off" in options else "accept-loss" if "--accept-loss" in options else verb
     target = {"to": options[options.index("--to") + 1]} if "--to" in options[:-1] else {}
     return action_button(kind, name, verb, **target) if (kind, verb) in ACTIONS else None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import LocalValue
 from quorate.output.badges import Badge, resource_badge
-from quorate.output.changes import ChangeLine, change_lines
+from quorate.output.changes import ActivityEntry, change_entries
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.dependencies import ImpactView
 from quorate.schema.explanations import ResourceExplanation
@@ -24,7 +24,7 @@ class ResourcePage(LocalValue):
     trouble: ProblemPanel | None
     settings: tuple[tuple[str, str], ...]
     impact: ImpactView
-    history: tuple[ChangeLine, ...]
+    history: tuple[ActivityEntry, ...]
 
 
 def resource_page(
@@ -40,12 +40,12 @@ def resource_page(
     return ResourcePage(
         resource=resource,
         type=resource.type,
-        sign=("old", f"was {sign[1]}") if summary.is_old and resource.state != "suspended" else sign,
+        sign=("old", f"was {sign[1]}") if summary.is_stale and resource.state != "suspended" else sign,
         explained=found,
         settings=_settings(resource),
         trouble=resource_panel(resource, found, log),
         impact=impact,
-        history=change_lines(summary.clock, changes),
+        history=change_entries(summary.clock, changes),
     )
 
 

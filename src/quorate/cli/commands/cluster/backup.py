@@ -194,7 +194,7 @@ def _print_snapshot(shown: SnapshotView) -> None:
     print_page(
         Page(
             (
-                Section(facts=facts),
+                Section(details=facts),
                 Section("Nodes", table=Table(("node", "number", "state at that time", "votes", "addresses"), nodes)),
                 Section("Groups", table=Table(("group", "owner at that time", "desired", "resources"), groups)),
             )

@@ -215,14 +215,14 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSet
     from quorate.core.validation.report import build_report
     from quorate.model.problems import Refused, Severity, error
     from quorate.node.setup.create import option_problems
-    from quorate.output.validation import problems_of
+    from quorate.output.validation import report_problems
 
     twice = [name for name, count in Counter(map(host_name_of, hosts)).items() if count > 1]
     problems = [error("name_given_twice", option="HOST", name=name) for name in twice]
     if problems := problems + option_problems(options, ()):
         raise Refused(problems)
     measured = asyncio.run(measure_hosts(hosts, ssh))
-    found = [one for one in problems_of(build_report(measured, "")) if one.code != "validation_machine_is_node"]
+    found = [one for one in report_problems(build_report(measured, "")) if one.code != "validation_machine_is_node"]
     errors = [one for one in found if one.severity is Severity.ERROR]
     if measured.unreachable or (errors and options.check_addresses):
         raise Refused(errors)

@@ -101,7 +101,7 @@ def show(session: Session, change: str) -> None:
         *((("reason", found.reason),) if found.reason else ()),
         *((("detail", found.detail),) if found.detail else ()),
     )
-    sections = [Section(facts=facts), *changed_object_sections(found.objects)]
+    sections = [Section(details=facts), *changed_object_sections(found.objects)]
     if found.moved_groups:
         sections.append(_moved_groups(found))
     elif not found.values_kept:

@@ -121,7 +121,7 @@ def dependency_page(found: DependencyView) -> Page:
         ("needed by", ", ".join(found.provides_for) or "nothing"),
         ("starts after", ", ".join(found.starts_after) or "nothing"),
     )
-    return Page((Section(facts=facts),))
+    return Page((Section(details=facts),))
 
 
 def group_dependencies_page(found: GroupDependencies) -> Page:

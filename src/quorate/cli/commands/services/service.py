@@ -27,7 +27,7 @@ from quorate.cli.terminal import echo
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
-    from quorate.output.service_templates import Template
+    from quorate.output.service_templates import ServiceTemplate
     from quorate.schema.objects import GroupView, ResourceView
     from quorate.schema.resources import NewResource
 
@@ -120,7 +120,12 @@ def add(
     from quorate.cli.node_checks import run_preflight, with_preflight_warnings
     from quorate.model.base import replace
     from quorate.model.problems import Refused
-    from quorate.output.service_templates import NODE_PREFIX, REPLICATED, address_group, changes_of
+    from quorate.output.service_templates import (
+        NODE_FIELD_PREFIX,
+        REPLICATED_DISK_RESOURCE_NAME,
+        service_creation_requests,
+        virtual_ip_group_name,
+    )
     from quorate.schema.can_run import preflight_request
     from quorate.schema.changes import SeveralChanges
 
@@ -128,7 +133,7 @@ def add(
         {f"--{key.replace('_', '-')}": value for key, value in options.items() if value}
     )
     answers |= {"template": template.key, "name": name, "start": "no" if no_start else "yes"}
-    answers |= {NODE_PREFIX + node: "first" for node in split_names(preferred)}
+    answers |= {NODE_FIELD_PREFIX + node: "first" for node in split_names(preferred)}
     owners = split_names(possible_owner)
     of_disk = tuple(
         word for word in properties if answers.get("replicated") and REPLICATED_DISK_PROPERTY_PATTERN.match(word)
@@ -137,12 +142,13 @@ def add(
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
     resources = _with_properties(session, resources, tuple(word for word in properties if word not in of_disk), secrets)
     resources = tuple(
-        _configure_replicated_disk(session, one, of_disk) if one.name == REPLICATED else one for one in resources
+        _configure_replicated_disk(session, one, of_disk) if one.name == REPLICATED_DISK_RESOURCE_NAME else one
+        for one in resources
     )
     found = tuple(
         one for new in resources for one in run_preflight(session, preflight_request(new), needs_address=True)
     )
-    request = SeveralChanges(changes=changes_of(answers, resources), title=name)
+    request = SeveralChanges(changes=service_creation_requests(answers, resources), title=name)
     try:
         if not (no_start or session.preview):
             if not session.as_json:  # a refusal must come before the announcement
@@ -158,21 +164,21 @@ def add(
     changed = with_preflight_warnings(prompt_for_lease(session, changed), found)
     failed = f"created, but it does not start. Correct it, or remove it with: quorate remove {quote(name)}"
     if session.preview and not session.as_json:
-        for disk in (one.properties for one in resources if one.name == REPLICATED):
+        for disk in (one.properties for one in resources if one.name == REPLICATED_DISK_RESOURCE_NAME):
             if not disk.get("take_over_from"):
                 echo(f"The first start would format {disk['device']}, and copy it to the other node.")
     if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
         session.finish(changed, "created", failed=failed)
     for problem in changed.warnings:
         print_problem(problem)
-    front = address_group(answers) if answers.get("address") else name
+    front = virtual_ip_group_name(answers) if answers.get("address") else name
     _print_next_steps(session, name, front, answers.get("address", ""), is_started=not no_start)
 
 
-def _select_template(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]:
+def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
     """Return the service template that the options select, and their values by field. Raise Refused."""
     from quorate.model.problems import Refused, error
-    from quorate.output.service_templates import TEMPLATES
+    from quorate.output.service_templates import SERVICE_TEMPLATES
 
     chosen = [kind for kind in TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
@@ -185,8 +191,8 @@ def _select_template(given: Mapping[str, str | bool]) -> tuple[Template, dict[st
                 )
             ]
         )
-    (template,) = (one for one in TEMPLATES if one.key == chosen[0])
-    asked = {one.option: one.name for other in (*TEMPLATES, template) for one in other.questions}
+    (template,) = (one for one in SERVICE_TEMPLATES if one.key == chosen[0])
+    asked = {one.option: one.name for other in (*SERVICE_TEMPLATES, template) for one in other.questions}
     needed = [one.option for one in template.questions if one.option and not (one.is_optional or one.default)]
     if given.keys() & {"--disk", "--replicated", "--mount-point", "--file-system"}:
         needed += ["--disk", "--mount-point"]
@@ -209,14 +215,14 @@ def _with_properties(
     from quorate.cli.property_values import read_secret_properties
     from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
     from quorate.model.base import replace
-    from quorate.output.service_templates import CLOUD, SERVER
+    from quorate.output.service_templates import CLOUD_RESOURCE_NAME, SERVER_RESOURCE_NAME
 
     token = tuple(word for word in secrets if word.startswith("token="))
-    if token and (cloud := next((one for one in resources if one.name == CLOUD), None)):
+    if token and (cloud := next((one for one in resources if one.name == CLOUD_RESOURCE_NAME), None)):
         with_token = replace(cloud, properties=cloud.properties | read_secret_properties(token, lambda _: None))
         resources = tuple(with_token if one is cloud else one for one in resources)
         secrets = tuple(word for word in secrets if word not in token)
-    main = next((one for one in resources if one.name == SERVER), None)
+    main = next((one for one in resources if one.name == SERVER_RESOURCE_NAME), None)
     main = main or next((one for one in resources if one.name == "disk"), resources[0])
     private, common = parse_resource_properties(properties, secrets, {}, property_lookup_for_type(session, main.type))
     changed = replace(
