@@ -18,7 +18,7 @@ from quorate.adapters.encryption import decrypt, derive_checkpoint_key, keyed_di
 from quorate.adapters.file_trees import TreeModifiedError, TreeTooLarge, read_tree, tree_metadata, write_tree
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.base import CorruptData, replace
-from quorate.ports.secret_keys import CannotDecrypt
+from quorate.ports.secret_keys import DecryptionError
 from quorate.wire.file_tree import MAX_OBJECTS, MAX_SIZE_BYTES, TooManyFiles, pack_tree, unpack_tree
 
 MIB = 1 << 20
@@ -205,7 +205,7 @@ def test_sealed_data_opens_only_with_its_own_key_and_purpose() -> None:
         (key, sealed[:-1], "r/c"),
         (key, b"", "r/c"),
     ):
-        with pytest.raises(CannotDecrypt):
+        with pytest.raises(DecryptionError):
             decrypt(bad_key, bad, purpose)
     assert keyed_digest(key, b"hush") != keyed_digest(other, b"hush")
 

@@ -25,13 +25,13 @@ from quorate.adapters.quorum_storage.disk_file_system import DiskFileSystem
 from quorate.adapters.scsi.commands import ScsiStatus
 from quorate.adapters.scsi.reservations import ReservationClient
 from quorate.node.quorum.storage_check import quorum_storage_problems
-from quorate.ports.quorum_storage import ClaimRefused, Control, Progress, StorageLost
+from quorate.ports.quorum_storage import ClaimRefused, QuorumStorageHandle, RaftPosition, StorageLost
 from quorate.runtime.overriding import override
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("iscsi")]
 
 TIMEOUT_S = 60.0
-NOTHING = Progress()
+NOTHING = RaftPosition()
 
 
 def run(*words: str | Path) -> str:
@@ -66,7 +66,7 @@ class Node:
         self.cable.wait(TIMEOUT_S)
         return OpenDisk(self.session)
 
-    async def claim(self, newest: Progress = NOTHING) -> Control:
+    async def claim(self, newest: RaftPosition = NOTHING) -> QuorumStorageHandle:
         return await self.disk.claim("c-1", 1, unchanged_claim=(await self.disk.evidence()).claim, newest=newest)
 
     async def wait_for_answer(self) -> None:
@@ -78,11 +78,11 @@ class Node:
                 await asyncio.sleep(0.01)
 
 
-def files(control: Control) -> dict[str, str]:
+def files(control: QuorumStorageHandle) -> dict[str, str]:
     return {file.name: file.read_text() for file in Path(control.data_dir).iterdir()}
 
 
-def save(control: Control, name: str, text: str) -> None:
+def save(control: QuorumStorageHandle, name: str, text: str) -> None:
     Path(control.data_dir, name).write_text(text)
     subprocess.run(("sync", "--file-system", control.data_dir), pass_fds=control.descriptors, check=True)
 
@@ -102,13 +102,13 @@ async def test_disk_is_mounted_only_while_a_node_controls_it(target: Target, dev
     assert not is_released(one.device)
     assert not await control.has_member("a1")
     Path(control.data_dir, "a1").mkdir()  # noqa: ASYNC240
-    await control.renew(Progress(2, 9))
+    await control.renew(RaftPosition(2, 9))
     await control.give_up()
     assert is_released(one.device)
     with pytest.raises(ClaimRefused, match="older"):
-        await two.claim(Progress(3, 1))
+        await two.claim(RaftPosition(3, 1))
     assert is_released(two.device), "a refused claim leaves nothing mounted"
-    taken = await two.claim(Progress(2, 9))
+    taken = await two.claim(RaftPosition(2, 9))
     assert await taken.has_member("a1")
     await taken.give_up()
 
@@ -119,26 +119,26 @@ async def test_node_whose_path_hung_gets_the_newest_data_with_its_next_claim(
     """Such a node once kept its mount, used it again, and overwrote what the other node had written."""
     one, two = Node(target, devices[0]), Node(target, devices[1])
     lost = await one.claim()
-    await lost.renew(Progress(1, 10))
+    await lost.renew(RaftPosition(1, 10))
     save(lost, "log", "term 1")
     one.cable.clear()
-    renewing = asyncio.create_task(lost.renew(Progress(1, 10)))
+    renewing = asyncio.create_task(lost.renew(RaftPosition(1, 10)))
     await asyncio.sleep(0)
     leap(TIMEOUT_S)
     with pytest.raises(StorageLost):
         await renewing
     await lost.give_up()
     taken = await two.claim()
-    await taken.renew(Progress(2, 500))
+    await taken.renew(RaftPosition(2, 500))
     one.cable.set()
     await one.wait_for_answer()
     assert is_released(one.device)
     save(taken, "log", "term 2")
     save(taken, "new", "from node 2")
     await taken.give_up()
-    again = await one.claim(Progress(1, 10))
+    again = await one.claim(RaftPosition(1, 10))
     await lost.give_up()
-    assert (again.claim.progress, files(again)) == (Progress(2, 500), {"log": "term 2", "new": "from node 2"})
+    assert (again.claim.progress, files(again)) == (RaftPosition(2, 500), {"log": "term 2", "new": "from node 2"})
     await again.give_up()
 
 
@@ -201,7 +201,7 @@ async def test_slow_mount_succeeds_and_the_claim_is_renewed_meanwhile(target: Ta
         await asyncio.sleep(0.05)
     replayed.set()
     control = await claiming
-    await control.renew(Progress(1, 1))
+    await control.renew(RaftPosition(1, 1))
     await control.give_up()
 
 

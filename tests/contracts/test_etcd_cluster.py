@@ -19,7 +19,7 @@ from quorate.adapters.etcd.messages import Member, WatchCreateRequest
 from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Delete, KeyAbsent, Put
-from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
+from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreUnavailable
 
 pytestmark = pytest.mark.etcd
 
@@ -45,7 +45,7 @@ async def write_once(store: EtcdStore, key: str) -> None:
     while True:
         try:
             await store.commit([KeyAbsent(key)], [Put(key, b"")])
-        except (StoreUnavailable, OutcomeUnknown):
+        except (StoreUnavailable, CommitOutcomeUnknown):
             await asyncio.sleep(0.02)
         else:
             return  # written now, or by an attempt whose answer was lost
@@ -147,7 +147,7 @@ async def test_writes_use_another_member_after_a_write_without_an_answer(three: 
     async with asyncio.timeout(RETRY_FOR_S), EtcdClient(three.client_urls(own)) as etcd_client:
         store = EtcdStore(etcd_client)
         three.pause(own)
-        with pytest.raises(OutcomeUnknown):
+        with pytest.raises(CommitOutcomeUnknown):
             await store.commit([KeyAbsent("/k/1")], [Put("/k/1", b"")])
         await write_once(store, "/k/2")
         three.resume(own)
@@ -217,7 +217,7 @@ async def test_database_accepts_only_clients_with_a_certificate(tmp_path: Path) 
             assert (await store.read(keys=["/k"])).position == committed.position
             async with aclosing(store.watch("/", after_revision=1)) as batches:
                 assert [change.key for change in (await anext(batches)).changes] == ["/k"]
-            with pytest.raises((StoreUnavailable, OutcomeUnknown)):
+            with pytest.raises((StoreUnavailable, CommitOutcomeUnknown)):
                 await EtcdStore(stranger).commit([], [Put("/k", b"2")])
             assert (await store.read()).position == committed.position
     with pytest.raises(ValueError, match="TLS"):

@@ -9,7 +9,7 @@ from quorate.adapters.etcd.errors import NoResponse, NotSent, Refused
 from quorate.adapters.etcd.messages import Event, ResponseHeader, StoredKey, WatchResponse
 from quorate.adapters.etcd.watching import WatchBroken, WatchState, range_end
 from quorate.model.records import Put
-from quorate.ports.store import Compacted, OutcomeUnknown, StoreAlarm, StoreUnavailable
+from quorate.ports.store import CommitOutcomeUnknown, RevisionCompacted, StoreAlarm, StoreUnavailable
 
 PUT = [Put("/k", b"")]
 
@@ -69,7 +69,7 @@ def test_fragments_become_one_batch_and_are_dropped_if_the_stream_breaks() -> No
 
 
 def test_cancelled_watch_reports_the_reason() -> None:
-    with pytest.raises(Compacted) as compacted:
+    with pytest.raises(RevisionCompacted) as compacted:
         watch_state().receive(WatchResponse(canceled=True, compact_revision=50))
     assert compacted.value.oldest == 50
     with pytest.raises(WatchBroken, match="no leader"):
@@ -127,12 +127,12 @@ async def test_database_fake_simulates_the_injected_faults() -> None:
     store = MemoryStore()
     client = store.client("n1")
     client.inject(Fault.NEVER_EXECUTED, Fault.UNAVAILABLE, Fault.LATE_ANSWER, Fault.ALARM_AFTER_EXECUTION)
-    with pytest.raises(OutcomeUnknown):
+    with pytest.raises(CommitOutcomeUnknown):
         await client.commit([], PUT)
     with pytest.raises(StoreUnavailable):
         await client.commit([], PUT)
     assert store.engine.revision == 1
-    with pytest.raises(OutcomeUnknown):
+    with pytest.raises(CommitOutcomeUnknown):
         await client.commit([], PUT, timeout_s=0.01)
     with pytest.raises(StoreAlarm):
         await client.commit([], PUT)
@@ -148,7 +148,7 @@ async def test_fault_script_sees_each_call_of_the_fake_and_chooses_its_fault() -
 
     store = MemoryStore(script=script)
     client = store.client("n1")
-    with pytest.raises(OutcomeUnknown):
+    with pytest.raises(CommitOutcomeUnknown):
         await client.commit([], PUT)
     assert (await client.read(keys=["/k"])).items == ()
     assert [(call.client, call.is_commit, call.writes) for call in seen] == [

@@ -13,7 +13,7 @@ from fakes.fencing_memory import MemoryAgents
 from fence_program import install
 
 from quorate.adapters.fencing import FenceAgentRunner
-from quorate.ports.fencing import AgentResult, FenceAgents
+from quorate.ports.fencing import FenceAgentResult, FenceAgents
 
 
 class World(Protocol):
@@ -49,7 +49,7 @@ def world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     return made
 
 
-async def call(world: World, action: str, plug: str = "7", **more: str) -> AgentResult:
+async def call(world: World, action: str, plug: str = "7", **more: str) -> FenceAgentResult:
     return await world.agents.call(world.name, {**world.inputs, **more, "plug": plug, "action": action}, 20.0)
 
 
@@ -80,7 +80,7 @@ async def test_missing_fence_agent_gives_a_message_and_no_exit_status(world: Wor
 async def test_fence_agent_that_hangs_is_killed_with_its_child_process(tmp_path: Path) -> None:
     world = Real(tmp_path)
     answer = await world.agents.call(world.name, {**world.inputs, "how": "hang", "action": "off"}, 2.0)
-    assert answer == AgentResult(None, "the fence agent did not exit within 2 s and was killed")
+    assert answer == FenceAgentResult(None, "the fence agent did not exit within 2 s and was killed")
     child = int((tmp_path / "child").read_text())
     assert _ends(child)
 

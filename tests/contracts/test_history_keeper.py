@@ -24,7 +24,7 @@ from quorate.node.tasks.compaction import (
     corruption_problem,
     needs_defragmentation,
 )
-from quorate.ports.store import Compacted, StoreAlarm
+from quorate.ports.store import RevisionCompacted, StoreAlarm
 
 MIB = 1024**2
 RETRY_FOR_S = 60.0
@@ -85,7 +85,7 @@ async def test_only_the_coordinator_deletes_history_and_the_newest_values_stay(e
     async with aclosing(store.watch("/k", after_revision=1)) as batches:
         assert (await anext(batches)).changes, "history is there"
     await leading.check(HISTORY_RETENTION_S)
-    with pytest.raises(Compacted):
+    with pytest.raises(RevisionCompacted):
         async with aclosing(store.watch("/k", after_revision=1)) as batches:
             await anext(batches)
     item = (await store.read(keys=["/k"])).get("/k")

@@ -27,10 +27,17 @@ from quorate.adapters.quorum_storage.block_device import (
 from quorate.adapters.quorum_storage.directory import DirectoryStorage
 from quorate.adapters.quorum_storage.worker import StorageIoThread
 from quorate.files.mounts import Mount, mount_of
-from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Progress, QuorumStorage, StorageLost
+from quorate.ports.quorum_storage import (
+    ClaimRefused,
+    QuorumStorage,
+    QuorumStorageHandle,
+    RaftPosition,
+    StorageClaim,
+    StorageLost,
+)
 
 CLUSTER = "c-1"
-NOTHING = Progress()
+NOTHING = RaftPosition()
 HELD = {"quorum_storage_held", "quorum_storage_claim_moves"}
 """The first code if a lock shows that the holder is alive, the second one if only new renewals show it."""
 
@@ -42,11 +49,11 @@ class World(Protocol):
         """Return the access of a node to the storage."""
         ...
 
-    def kill_holder(self, control: Control) -> None:
+    def kill_holder(self, control: QuorumStorageHandle) -> None:
         """Kill everything that has open descriptors of the storage."""
         ...
 
-    def make_member(self, control: Control, name: str) -> None:
+    def make_member(self, control: QuorumStorageHandle, name: str) -> None:
         """Create the data of a member on the storage."""
         ...
 
@@ -70,10 +77,10 @@ class FakeWorld:
     def way(self, node: int) -> QuorumStorage:
         return self.storage.access_for(node)
 
-    def kill_holder(self, control: Control) -> None:
+    def kill_holder(self, control: QuorumStorageHandle) -> None:
         self.storage.drop(control.claim.node)
 
-    def make_member(self, control: Control, name: str) -> None:
+    def make_member(self, control: QuorumStorageHandle, name: str) -> None:
         self.storage.members.add(name)
 
     def take_away(self) -> None:
@@ -99,11 +106,11 @@ class DirectoryWorld:
             self.directory, timeout_s=20.0, find_mount=lambda path: Mount(path, self._kind, "server:/share")
         )
 
-    def kill_holder(self, control: Control) -> None:
+    def kill_holder(self, control: QuorumStorageHandle) -> None:
         for descriptor in control.descriptors:
             os.close(descriptor)
 
-    def make_member(self, control: Control, name: str) -> None:
+    def make_member(self, control: QuorumStorageHandle, name: str) -> None:
         (Path(control.data_dir) / name).mkdir()
 
     def take_away(self) -> None:
@@ -164,10 +171,10 @@ class DeviceWorld:
             self._devices[node] = BlockDeviceStorage(lambda: disk, DirectoryMedium(self._directory), timeout_s=20.0)
         return self._devices[node]
 
-    def kill_holder(self, control: Control) -> None:
+    def kill_holder(self, control: QuorumStorageHandle) -> None:
         """Do nothing: the reservation stays, because the device does not know processes."""
 
-    def make_member(self, control: Control, name: str) -> None:
+    def make_member(self, control: QuorumStorageHandle, name: str) -> None:
         (Path(control.data_dir) / name).mkdir(parents=True)
 
     def take_away(self) -> None:
@@ -236,11 +243,15 @@ def any_world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
             return made
 
 
-async def claimed(world: World, node: int, newest: Progress = NOTHING, unchanged_claim: Claim | None = None) -> Control:
+async def claimed(
+    world: World, node: int, newest: RaftPosition = NOTHING, unchanged_claim: StorageClaim | None = None
+) -> QuorumStorageHandle:
     return await world.way(node).claim(CLUSTER, node, unchanged_claim=unchanged_claim, newest=newest)
 
 
-async def refused(world: World, node: int, newest: Progress = NOTHING, unchanged_claim: Claim | None = None) -> str:
+async def refused(
+    world: World, node: int, newest: RaftPosition = NOTHING, unchanged_claim: StorageClaim | None = None
+) -> str:
     before = (await world.way(node).evidence()).claim
     with pytest.raises(ClaimRefused) as caught:
         await claimed(world, node, newest, unchanged_claim)
@@ -267,69 +278,69 @@ async def test_only_one_node_at_a_time_controls_the_quorum_storage(any_world: Wo
 
 async def test_renewal_changes_the_claim_and_keeps_the_furthest_progress(any_world: World) -> None:
     control = await claimed(any_world, 1)
-    await control.renew(Progress(2, 70))
-    await control.renew(Progress(2, 60))
+    await control.renew(RaftPosition(2, 70))
+    await control.renew(RaftPosition(2, 60))
     before, beat_before = (await any_world.way(2).evidence()).claim, control.claim.renewal
-    await control.renew(Progress(2, 65))
+    await control.renew(RaftPosition(2, 65))
     after = (await any_world.way(2).evidence()).claim
     assert before is not None
     assert after is not None
     assert (before.renewal, after.renewal) == (beat_before, control.claim.renewal)
     assert after != before
-    assert control.claim.progress == Progress(2, 70)
+    assert control.claim.progress == RaftPosition(2, 70)
     await control.give_up()
 
 
 async def test_storage_that_a_node_has_given_up_can_be_claimed_at_once(slow_world: World) -> None:
     control = await claimed(slow_world, 1)
-    await control.renew(Progress(1, 5))
+    await control.renew(RaftPosition(1, 5))
     await control.give_up()
     seen = await slow_world.way(2).evidence()
     assert seen.yielded or seen.claim is None
     assert not seen.locked
     with pytest.raises(StorageLost):
-        await control.renew(Progress(1, 6))
+        await control.renew(RaftPosition(1, 6))
     await control.give_up()
-    successor = await claimed(slow_world, 2, newest=Progress(1, 5))
-    assert successor.claim.progress == Progress(1, 5)
+    successor = await claimed(slow_world, 2, newest=RaftPosition(1, 5))
+    assert successor.claim.progress == RaftPosition(1, 5)
     assert successor.claim.start != control.claim.start
     await successor.give_up()
 
 
 async def test_storage_can_be_claimed_when_its_lock_has_ended_with_the_holder(world: World) -> None:
     control = await claimed(world, 1)
-    await control.renew(Progress(1, 9))
+    await control.renew(RaftPosition(1, 9))
     world.kill_holder(control)
     seen = await world.way(2).evidence()
     assert (seen.yielded, seen.locked) == (False, False)
     successor = await claimed(world, 2)
     with pytest.raises(StorageLost):
-        await control.renew(Progress(1, 10))
-    await successor.renew(Progress(2, 11))
+        await control.renew(RaftPosition(1, 10))
+    await successor.renew(RaftPosition(2, 11))
     await successor.give_up()
 
 
 async def test_storage_with_slow_locks_can_be_claimed_only_after_renewals_have_stopped(slow_world: World) -> None:
     control = await claimed(slow_world, 1)
-    await control.renew(Progress(1, 1))
+    await control.renew(RaftPosition(1, 1))
     watched = (await slow_world.way(2).evidence()).claim
-    await control.renew(Progress(1, 2))
+    await control.renew(RaftPosition(1, 2))
     slow_world.kill_holder(control)
     assert await refused(slow_world, 2) == "quorum_storage_claim_moves"
     assert await refused(slow_world, 2, unchanged_claim=watched) == "quorum_storage_claim_moves"
     last = (await slow_world.way(2).evidence()).claim
-    successor = await claimed(slow_world, 2, unchanged_claim=last, newest=Progress(1, 2))
+    successor = await claimed(slow_world, 2, unchanged_claim=last, newest=RaftPosition(1, 2))
     await successor.give_up()
 
 
 async def test_older_copy_of_the_quorum_storage_is_refused(any_world: World) -> None:
     control = await claimed(any_world, 1)
-    await control.renew(Progress(3, 10))
+    await control.renew(RaftPosition(3, 10))
     old = any_world.snapshot()
-    await control.renew(Progress(3, 20))
+    await control.renew(RaftPosition(3, 20))
     await control.give_up()
     any_world.roll_back(old)
-    assert await refused(any_world, 2, newest=Progress(3, 20)) == "quorum_storage_older"
+    assert await refused(any_world, 2, newest=RaftPosition(3, 20)) == "quorum_storage_older"
 
 
 async def test_known_storage_that_has_become_empty_is_refused(any_world: World) -> None:
@@ -345,7 +356,7 @@ async def test_no_claim_is_written_below_a_storage_that_is_unmounted_during_the_
     """With a claim in it, the empty mount point looks like a storage that has lost its data."""
     directory = tmp_path / "storage"
     directory.mkdir()
-    (directory / "claim").write_bytes(claim_block.encode(Claim(CLUSTER, 2, "0" * 16, 0, NOTHING), yielded=False))
+    (directory / "claim").write_bytes(claim_block.encode(StorageClaim(CLUSTER, 2, "0" * 16, 0, NOTHING), yielded=False))
 
     def unmount(path: Path) -> Mount:
         directory.rename(tmp_path / "away")
@@ -422,9 +433,9 @@ async def test_storage_whose_directory_is_missing_is_reported_as_lost(tmp_path: 
     control = await claimed(world, 1)
     directory.rename(tmp_path / "elsewhere")
     with pytest.raises(StorageLost):
-        await control.renew(Progress(1, 1))
+        await control.renew(RaftPosition(1, 1))
     with pytest.raises(StorageLost):
-        await control.renew(Progress(1, 1))
+        await control.renew(RaftPosition(1, 1))
     with pytest.raises(StorageLost):
         await world.way(2).evidence()
     assert [problem.code for problem in await world.way(2).check()] == ["quorum_directory_missing"]
@@ -472,7 +483,7 @@ async def test_pipe_instead_of_the_claim_file_is_reported(tmp_path: Path) -> Non
 
 
 def test_claim_can_be_read_back_and_an_incomplete_one_is_refused() -> None:
-    claim = Claim("c" * 36, 64, "f" * 16, 2**60, Progress(2**40, 2**60))
+    claim = StorageClaim("c" * 36, 64, "f" * 16, 2**60, RaftPosition(2**40, 2**60))
     block = claim_block.encode(claim, yielded=True)
     assert len(block) == claim_block.CLAIM_BLOCK_BYTES
     assert claim_block.decode(block) == (claim, True)
@@ -481,7 +492,7 @@ def test_claim_can_be_read_back_and_an_incomplete_one_is_refused() -> None:
         with pytest.raises(claim_block.CorruptClaimBlock):
             claim_block.decode(block[:cut] + b"\0" * (512 - cut))
     with pytest.raises(ValueError, match="too large for one block"):
-        claim_block.encode(Claim("c" * 600, 1, "", 0, Progress()), yielded=False)
+        claim_block.encode(StorageClaim("c" * 600, 1, "", 0, RaftPosition()), yielded=False)
 
 
 # ---------------------------------------------------------------- only the device
@@ -493,11 +504,11 @@ async def test_previous_holder_can_no_longer_renew_after_another_node_took_the_d
     device_world: DeviceWorld,
 ) -> None:
     sleeper = await claimed(device_world, 1)
-    await sleeper.renew(Progress(1, 1))
+    await sleeper.renew(RaftPosition(1, 1))
     seen = (await device_world.way(2).evidence()).claim
     taker = await claimed(device_world, 2, unchanged_claim=seen)
     with pytest.raises(StorageLost):
-        await sleeper.renew(Progress(1, 2))
+        await sleeper.renew(RaftPosition(1, 2))
     await sleeper.give_up()
     still = (await device_world.way(3).evidence()).claim
     assert still is not None
@@ -512,7 +523,7 @@ async def test_a_node_that_restarts_takes_its_own_reservation_back(device_world:
     seen = (await device_world.way(1).evidence()).claim
     assert await refused(device_world, 1) in HELD, "its former member may still run"
     again = await claimed(device_world, 1, unchanged_claim=seen)
-    await again.renew(Progress(1, 1))
+    await again.renew(RaftPosition(1, 1))
     await again.give_up()
     assert (await device_world.way(2).evidence()).claim is None
 
@@ -526,7 +537,7 @@ async def test_file_system_is_mounted_only_while_the_node_has_the_reservation(de
     assert medium.attached
     await control.give_up()
     assert not medium.attached
-    assert await refused(device_world, 1, newest=Progress(9, 9)) == "quorum_storage_older"
+    assert await refused(device_world, 1, newest=RaftPosition(9, 9)) == "quorum_storage_older"
     assert not medium.attached
     assert (await device_world.way(2).evidence()).claim is None
 

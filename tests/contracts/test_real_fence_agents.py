@@ -16,7 +16,7 @@ from quorate.adapters.fencing import FenceAgentRunner
 from quorate.control.cluster.fence_devices import create_device, run_device_test
 from quorate.core.fencing.targets import agent_parameters
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.ports.fencing import AgentResult
+from quorate.ports.fencing import FenceAgentResult
 from quorate.schema.fencing import FenceTest, NewFenceDevice
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("fence-agents")]
@@ -31,7 +31,7 @@ def controller(tmp_path: Path) -> Iterator[Controller]:
         yield server
 
 
-async def call(agent: str, parameters: dict[str, str], action: str, **secrets: str) -> AgentResult:
+async def call(agent: str, parameters: dict[str, str], action: str, **secrets: str) -> FenceAgentResult:
     """Call an agent with the lines that the cluster gives it to fence node 3."""
     device = FenceDevice(name="device", agent=agent, plugs={"3": "7"}, parameters=parameters)
     return await AGENTS.call(agent, agent_parameters(device, secrets, 3, "node3", action), TIMEOUT_S)

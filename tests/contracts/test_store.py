@@ -28,7 +28,7 @@ from quorate.model.records import (
     WatchEvent,
     Write,
 )
-from quorate.ports.store import Compacted, OutcomeUnknown, Store, StoreRefused, StoreUnavailable
+from quorate.ports.store import CommitOutcomeUnknown, RevisionCompacted, Store, StoreRefused, StoreUnavailable
 
 RETRY_FOR_S = 20.0
 
@@ -292,11 +292,11 @@ async def test_watch_that_starts_in_deleted_history_gets_an_error(world: World, 
     middle = (await world.store.commit([], [Delete(prefix + "a")])).position.revision
     last = await put(world.store, prefix + "b", b"2")
     await world.compact(middle)
-    with pytest.raises(Compacted) as caught:
+    with pytest.raises(RevisionCompacted) as caught:
         await changes_until(world.store, prefix, start, last)
     assert caught.value.oldest == middle
     assert [change.key for change in await changes_until(world.store, prefix, middle, last)] == [prefix + "b"]
-    with pytest.raises(Compacted):
+    with pytest.raises(RevisionCompacted):
         await world.compact(middle)
     with pytest.raises(StoreRefused):
         await world.compact(last + 100)
@@ -314,7 +314,7 @@ async def test_watch_gets_an_error_if_history_is_deleted_while_it_is_disconnecte
         last = await put(world.other, prefix + "b")
         await world.compact(last)
         await world.restore()
-        with pytest.raises(Compacted):
+        with pytest.raises(RevisionCompacted):
             await drain(batches)
 
 
@@ -324,7 +324,7 @@ async def test_watch_gets_an_error_if_history_is_deleted_while_it_is_disconnecte
 async def test_commit_whose_answer_is_lost_has_an_unknown_outcome(world: World, prefix: str) -> None:
     await world.store.read()
     world.lose_next_answer()
-    with pytest.raises(OutcomeUnknown):
+    with pytest.raises(CommitOutcomeUnknown):
         await world.store.commit([], [Put(prefix + "a", b"1")], timeout_s=RETRY_FOR_S)
     assert await value_of(world.store, prefix + "a") == b"1"
 
@@ -332,7 +332,7 @@ async def test_commit_whose_answer_is_lost_has_an_unknown_outcome(world: World, 
 async def test_request_can_be_executed_after_its_caller_has_given_up(world: World, prefix: str) -> None:
     await world.store.read()
     world.delay_next_execution()
-    with pytest.raises(OutcomeUnknown):
+    with pytest.raises(CommitOutcomeUnknown):
         await world.store.commit([KeyAbsent(prefix + "a")], [Put(prefix + "a", b"late")], timeout_s=0.2)
     assert await value_of(world.other, prefix + "a") is None
     await world.execute_delayed()
@@ -342,7 +342,7 @@ async def test_request_can_be_executed_after_its_caller_has_given_up(world: Worl
 async def test_deleting_the_guarded_key_prevents_the_late_execution_of_a_request(world: World, prefix: str) -> None:
     mark = await put(world.store, prefix + "mark")
     world.delay_next_execution()
-    with pytest.raises(OutcomeUnknown):
+    with pytest.raises(CommitOutcomeUnknown):
         await world.store.commit(
             [KeyUnchanged(prefix + "mark", mark)], [Put(prefix + "declaration", b"")], timeout_s=0.2
         )

@@ -21,7 +21,7 @@ from quorate.model.resources.properties import PATH_FORMS, PropertyDefinition, P
 from quorate.model.resources.resource_type import check_manifest, resolve_properties
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.ports.alerts import AlertMessage
-from quorate.ports.quorum_storage import ClaimRefused, Progress
+from quorate.ports.quorum_storage import ClaimRefused, RaftPosition
 from quorate.resources import BUILT_IN, find_manifest
 from quorate.resources.loading.custom_types import TypeUnusable, load_from
 from quorate.sdk.facilities import CannotStart, Program
@@ -241,4 +241,4 @@ async def test_quorum_directory_of_a_user_is_refused_and_his_link_is_not_followe
     assert [one.code for one in await storage.check()] == ["quorum_directory_unsafe"]
     (home / "member").symlink_to(tmp_path / "safe")
     with pytest.raises(ClaimRefused, match="member is a symbolic link"):
-        await storage.claim("cluster", 1, unchanged_claim=None, newest=Progress())
+        await storage.claim("cluster", 1, unchanged_claim=None, newest=RaftPosition())

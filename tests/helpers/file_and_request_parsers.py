@@ -53,8 +53,8 @@ from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.sentinel.handles import HandleRegistry
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
-from quorate.ports.store import Compacted
+from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError
+from quorate.ports.store import RevisionCompacted
 from quorate.resources.generic_application import PID_FILE_BYTES
 from quorate.resources.stray_process import find_stray
 from quorate.runtime.overriding import override
@@ -172,7 +172,7 @@ def read_connection(data: bytes) -> None:
 
 
 KEY: Final = bytes(encryption.KEY_BYTES)
-KEYS: Final = encryption.read_keyring_text(f"{PASS_PHRASE_KEY} {KEY.hex()}\n")
+KEYS: Final = encryption.read_keyring_text(f"{PASSPHRASE_KEY_NAME} {KEY.hex()}\n")
 PASSWORD: Final = fence_associated_data("pdu", "passwd")
 
 
@@ -239,17 +239,17 @@ PARSERS: Final = {
     "encrypted value of a backup": Parser(
         lambda data: restore_password(decode(data, Secret)),
         (encode(KEYS.seal("x", PASSWORD, "a")),),
-        (CorruptData, Refused, CannotDecrypt),
+        (CorruptData, Refused, DecryptionError),
     ),
     "content of an encrypted value": Parser(
-        lambda data: restore_password(Secret(key=PASS_PHRASE_KEY, sealed=encryption.seal(KEY, data, PASSWORD))),
+        lambda data: restore_password(Secret(key=PASSPHRASE_KEY_NAME, sealed=encryption.seal(KEY, data, PASSWORD))),
         (b'"very secret"',),
-        (Refused, CannotDecrypt),
+        (Refused, DecryptionError),
     ),
     "keys for the secrets of a backup": Parser(
         lambda data: encryption.read_keyring_text(data.decode(errors="replace")).check(),
         (b"pass phrase " + b"0f" * encryption.KEY_BYTES + b"\n",),
-        (CannotDecrypt,),
+        (DecryptionError,),
         max_bytes=1 << 20,
     ),
     "former values": Parser(
@@ -271,7 +271,7 @@ PARSERS: Final = {
             encode_message(WatchResponse(events=(Event(StoredKey(b"q/a", b"a", 7, 7)),), fragment=True)),
             encode_message(WatchResponse(events=(Event(StoredKey(b"q/b", mod_revision=7), "DELETE"),))),
         ),
-        (EtcdError, Compacted, ValueError),
+        (EtcdError, RevisionCompacted, ValueError),
         max_bytes=1 << 20,
     ),
     "connection to the database": Parser(

@@ -37,7 +37,7 @@ from quorate.model.records import (
 )
 from quorate.node import store_client as store_link
 from quorate.node.store_client import PrefixedStore, execute_request
-from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
+from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
@@ -195,7 +195,7 @@ class Raising:
     ("problem", "commit"),
     [
         (StoreUnavailable("no"), NotExecutedOutcome()),
-        (OutcomeUnknown("who knows"), UnknownOutcome()),
+        (CommitOutcomeUnknown("who knows"), UnknownOutcome()),
         (StoreRefused("too large"), NotExecutedOutcome()),
         (StoreAlarm("NOSPACE"), UnknownOutcome()),
         (StoreAlarm("CORRUPT"), UnknownOutcome()),
@@ -276,7 +276,7 @@ async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(
             sent += 1
             if sent == 1:
                 await asyncio.sleep(timeout_s)
-                raise OutcomeUnknown("no answer")
+                raise CommitOutcomeUnknown("no answer")
             return await super().commit(guards, writes, timeout_s=timeout_s)
 
     outcome = await execute_request(Losing(MemoryStore().client(), "/q/"), request_, HASTY)

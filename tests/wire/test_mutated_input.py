@@ -54,7 +54,7 @@ from quorate.model.resources.dependency import parse_dependency
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.node.etcd.release_check import parse_version
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.ports.quorum_storage import Claim, Progress
+from quorate.ports.quorum_storage import RaftPosition, StorageClaim
 from quorate.runtime import netlink
 from quorate.wire import (
     backup_archive,
@@ -155,7 +155,7 @@ SENDER: Final = Peer(2, "2.a")
 BEAT: Final = Heartbeat(
     SENDER, 3, 1.5, 4, up=True, heard=(1, 3), mutual=(1,), log=RaftLogPosition("b", 9), log_in_use=True
 )
-CLAIM: Final = claim_block.encode(Claim("c", 1, "s", 3, Progress(1, 2)), yielded=False)
+CLAIM: Final = claim_block.encode(StorageClaim("c", 1, "s", 3, RaftPosition(1, 2)), yielded=False)
 TREE: Final = FileTree(entries=())
 HELD: Final = handles.Register(1, "h", "r", handles.ProcessHandle(1, 2))
 ORDER: Final = quorum_channel.StorageOrder(

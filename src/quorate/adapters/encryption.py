@@ -16,7 +16,7 @@ from quorate.model.backup.archive import ScryptParameters
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret import Secret
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
+from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError
 
 NONCE_BYTES: Final = 12
 KEY_BYTES: Final = 32
@@ -35,29 +35,29 @@ class Keyring:
         self._read = read
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value with the newest key, bound to `location`. Raises CannotDecrypt if there is no key."""
+        """Encrypt a value with the newest key, bound to `location`. Raises DecryptionError if there is no key."""
         name, key = self._keys()[-1]
         return Secret(set_by=set_by, key=name, sealed=seal(key, encode(value), location))
 
     def open(self, secret: Secret, location: str) -> PropertyValue:
-        """Return the decrypted value of a secret. Raises CannotDecrypt."""
+        """Return the decrypted value of a secret. Raises DecryptionError."""
         if secret.missing:
-            raise CannotDecrypt("it lost its value in a restore; set it again")
+            raise DecryptionError("it lost its value in a restore; set it again")
         key = dict(self._keys()).get(secret.key)
         if key is None:
-            raise CannotDecrypt(f"it was encrypted with key {secret.key}, which this node does not have")
+            raise DecryptionError(f"it was encrypted with key {secret.key}, which this node does not have")
         data = decrypt(key, secret.sealed, location)
         try:
             return decode(data, PropertyValue, location)  # type: ignore[arg-type]
         except CorruptData as problem:
-            raise CannotDecrypt("it has no value") from problem
+            raise DecryptionError("it has no value") from problem
 
     def checkpoint_keys(self) -> list[bytes]:
-        """Derive a checkpoint encryption key from each key; return them newest first. Raises CannotDecrypt."""
+        """Derive a checkpoint encryption key from each key; return them newest first. Raises DecryptionError."""
         return [derive_checkpoint_key(key) for _, key in reversed(self._keys())]
 
     def check(self) -> None:
-        """Check that the keys can be read and used. Raises CannotDecrypt."""
+        """Check that the keys can be read and used. Raises DecryptionError."""
         self._keys()
 
     def _keys(self) -> list[tuple[str, bytes]]:
@@ -66,9 +66,9 @@ class Keyring:
             lines = [line.rsplit(" ", 1) for line in data.decode().splitlines() if line]
             keys = [(name, bytes.fromhex(key)) for name, key in lines]
         except (OSError, ValueError) as problem:
-            raise CannotDecrypt(f"the keys for secret properties cannot be read: {problem}") from problem
+            raise DecryptionError(f"the keys for secret properties cannot be read: {problem}") from problem
         if not keys or len(data) > MAX_KEYRING_BYTES or any(len(key) != KEY_BYTES for _, key in keys):
-            raise CannotDecrypt("the keys for secret properties are damaged")
+            raise DecryptionError("the keys for secret properties are damaged")
         return keys
 
 
@@ -88,16 +88,16 @@ def generate_key() -> bytes:
 
 
 def derive_passphrase_key(pass_phrase: str, form: ScryptParameters) -> str:
-    """Derive a key from a passphrase with scrypt, as a keyring line. Raises CannotDecrypt.
+    """Derive a key from a passphrase with scrypt, as a keyring line. Raises DecryptionError.
 
     This takes about half a second and 128 MB. Archives with other scrypt parameters are rejected.
     """
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
     if replace(form, salt=b"") != ScryptParameters(salt=b"") or len(form.salt) != SALT_BYTES:
-        raise CannotDecrypt("the archive has no valid data about its pass phrase")
+        raise DecryptionError("the archive has no valid data about its pass phrase")
     key = Scrypt(salt=form.salt, length=KEY_BYTES, n=form.n, r=form.r, p=form.p).derive(pass_phrase.encode())
-    return f"{PASS_PHRASE_KEY} {key.hex()}\n"
+    return f"{PASSPHRASE_KEY_NAME} {key.hex()}\n"
 
 
 def new_scrypt_parameters() -> ScryptParameters:
@@ -122,14 +122,16 @@ def seal(key: bytes, data: bytes, purpose: str) -> bytes:
 
 
 def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
-    """Decrypt AES-GCM nonce and ciphertext, with `purpose` as associated data. Raises CannotDecrypt."""
+    """Decrypt AES-GCM nonce and ciphertext, with `purpose` as associated data. Raises DecryptionError."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     try:
         return AESGCM(key).decrypt(sealed[:NONCE_BYTES], sealed[NONCE_BYTES:], purpose.encode())
     except (InvalidTag, ValueError) as problem:
-        raise CannotDecrypt("it was encrypted in another cluster or for another object, or it is damaged") from problem
+        raise DecryptionError(
+            "it was encrypted in another cluster or for another object, or it is damaged"
+        ) from problem
 
 
 def keyed_digest(key: bytes, data: bytes) -> str:

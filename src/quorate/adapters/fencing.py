@@ -16,7 +16,7 @@ from quorate.files.path_rights import writable_code_problem
 from quorate.model.cluster.fencing import RESERVED_AGENT_PARAMETERS, is_fence_agent_name
 from quorate.model.security.secret_mask import SecretMask, decode_complete_lines
 from quorate.model.security.secret_rule import substrings_to_mask
-from quorate.ports.fencing import AgentResult
+from quorate.ports.fencing import FenceAgentResult
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import fixed_environment
 from quorate.runtime.proxy import Proxy
@@ -43,13 +43,13 @@ class FenceAgentRunner:
         """Return True if a fence agent with this name is installed."""
         return is_fence_agent_name(agent) and os.access(self._directory / agent, os.X_OK)
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentResult:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
         """Run a fence agent and return its result. It is killed after `timeout_s`, or on cancellation."""
         if not is_fence_agent_name(agent):  # the name comes from the store, and this process is root
-            return AgentResult(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
+            return FenceAgentResult(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
         program = self._directory / agent
         if reason := writable_code_problem((str(program),)):
-            return AgentResult(None, f"{program} must not run as root, because {reason}")
+            return FenceAgentResult(None, f"{program} must not run as root, because {reason}")
         lines = "".join(f"{name}={_quote(value)}\n" for name, value in inputs.items())
         try:
             ended = await ChildProgram(
@@ -66,10 +66,10 @@ class FenceAgentRunner:
                 linger_s=timeout_s,  # a child of the agent may still be powering off the node
             ).run()
         except OSError as problem:
-            return AgentResult(None, f"{program} cannot be run: {problem.strerror}")
+            return FenceAgentResult(None, f"{program} cannot be run: {problem.strerror}")
         if ended.status is None:
-            return AgentResult(None, f"the fence agent {ended.summary} and was killed")
-        return AgentResult(ended.status, output_tail(ended.output, inputs))
+            return FenceAgentResult(None, f"the fence agent {ended.summary} and was killed")
+        return FenceAgentResult(ended.status, output_tail(ended.output, inputs))
 
 
 def _quote(value: str) -> str:

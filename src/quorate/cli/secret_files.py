@@ -96,7 +96,7 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
     """
     from quorate.adapters.encryption import derive_passphrase_key
     from quorate.model.problems import Refused, error
-    from quorate.ports.secret_keys import CannotDecrypt
+    from quorate.ports.secret_keys import DecryptionError
 
     if path is not None:
         refuse_options("with --passphrase-file", "ask")
@@ -107,7 +107,7 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
         return ""
     try:
         return derive_passphrase_key(value, form)
-    except CannotDecrypt as problem:
+    except DecryptionError as problem:
         raise Refused([error("pass_phrase_unusable", problem=problem)]) from problem
 
 

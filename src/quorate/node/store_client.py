@@ -31,7 +31,7 @@ from quorate.model.records import (
     WatchEvent,
     Write,
 )
-from quorate.ports.store import OutcomeUnknown, Store, StoreAlarm, StoreError
+from quorate.ports.store import CommitOutcomeUnknown, Store, StoreAlarm, StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -176,14 +176,14 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
         committed = await done.pop()
     except StoreError as problem:
         if len(attempts) > 1:
-            raise OutcomeUnknown(str(problem)) from problem
+            raise CommitOutcomeUnknown(str(problem)) from problem
         raise
     finally:
         for attempt in attempts:
             attempt.cancel()
         await asyncio.gather(*attempts, return_exceptions=True)
     if len(attempts) > 1 and not committed.succeeded:
-        raise OutcomeUnknown("an earlier copy of the transaction may have been executed")
+        raise CommitOutcomeUnknown("an earlier copy of the transaction may have been executed")
     return committed
 
 
@@ -203,7 +203,7 @@ async def execute_request(
             len(request.writes) - 1
         )
         return ResponseOutcome(sent_at, await _commit(store, request, timeout_s))
-    except OutcomeUnknown:
+    except CommitOutcomeUnknown:
         return UnknownOutcome() if isinstance(request, CommitRequest) else NotExecutedOutcome()
     except StoreError as problem:
         await asyncio.sleep(RETRY_DELAY_S)

@@ -11,7 +11,7 @@ from typing import Literal, Protocol
 from quorate.model.base import Value
 from quorate.model.monitoring.alerts import AlertReceiver
 
-MessageState = Literal["began", "ended", "test", "alive"]
+AlertMessageState = Literal["began", "ended", "test", "alive"]
 
 
 class AlertMessage(Value, frozen=True, kw_only=True):
@@ -19,7 +19,7 @@ class AlertMessage(Value, frozen=True, kw_only=True):
 
     id: str
     """Messages about the same alert have the same id."""
-    state: MessageState
+    state: AlertMessageState
     cluster: str
     severity: str
     kind: str

@@ -16,7 +16,7 @@ from typing import Protocol
 from quorate.model.base import LocalValue
 
 
-class AgentResult(LocalValue):
+class FenceAgentResult(LocalValue):
     """The exit status and output of a fence agent. `status` is None if it could not run or was killed."""
 
     status: int | None
@@ -30,7 +30,7 @@ class FenceAgents(Protocol):
         """Return True if a fence agent with this name is installed."""
         ...
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentResult:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
         """Call the fence agent and return its result.
 
         An error of the agent is part of the result, and is not raised. If the caller is canceled, the agent is killed.

@@ -18,7 +18,7 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem
 
 
-class Progress(LocalValue, order=True):
+class RaftPosition(LocalValue, order=True):
     """The Raft log position of the etcd member on the quorum storage. A later position compares as greater."""
 
     term: int = 0
@@ -30,7 +30,7 @@ class Progress(LocalValue, order=True):
         return f"term {self.term}, entry {self.index}"
 
 
-class Claim(LocalValue):
+class StorageClaim(LocalValue):
     """The record on the quorum storage that says which node controls it.
 
     `renewal` is a heartbeat counter, which increases with every renewal.
@@ -41,13 +41,13 @@ class Claim(LocalValue):
     start: str
     """A nonce, new for every claim, so that two claims of one node differ."""
     renewal: int
-    progress: Progress
+    progress: RaftPosition
 
 
-class ClaimEvidence(LocalValue):
+class ClaimState(LocalValue):
     """A read-only view of which node holds the quorum storage, and whether the storage is locked."""
 
-    claim: Claim | None
+    claim: StorageClaim | None
     """The latest claim on the storage, or None if no node has claimed it yet.
 
     The fields `cluster` and `progress` are empty if the storage cannot show them. So a node only compares claims
@@ -70,7 +70,7 @@ class ClaimRefused(Exception):
         self.problem = problem
 
 
-class Control(Protocol):
+class QuorumStorageHandle(Protocol):
     """The handle through which a node holds the quorum storage, until it releases or loses it."""
 
     @property
@@ -90,11 +90,11 @@ class Control(Protocol):
         ...
 
     @property
-    def claim(self) -> Claim:
+    def claim(self) -> StorageClaim:
         """This node's ownership record, as last written to the quorum storage."""
         ...
 
-    async def renew(self, progress: Progress) -> None:
+    async def renew(self, progress: RaftPosition) -> None:
         """Increment the heartbeat counter on the quorum storage, to keep control of it. Raises StorageLost."""
         ...
 
@@ -131,13 +131,19 @@ class QuorumStorage(Protocol):
         """Test if the storage is suitable, without disturbing its holder. Return the problems, if any."""
         ...
 
-    async def evidence(self) -> ClaimEvidence:
+    async def evidence(self) -> ClaimState:
         """Read which node holds the quorum storage, and whether it is locked. Raises StorageLost."""
         ...
 
     async def claim(
-        self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
-    ) -> Control:
+        self,
+        cluster: str,
+        node: int,
+        *,
+        unchanged_claim: StorageClaim | None,
+        newest: RaftPosition,
+        known: bool = False,
+    ) -> QuorumStorageHandle:
         """Take control of the quorum storage for one node.
 
         `known` is True if the cluster has used this storage before. Then storage without a claim of the cluster is

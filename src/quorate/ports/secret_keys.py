@@ -10,11 +10,11 @@ from typing import Final, Protocol
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret import Secret
 
-PASS_PHRASE_KEY: Final = "pass phrase"  # noqa: S105 - a name
+PASSPHRASE_KEY_NAME: Final = "pass phrase"  # noqa: S105 - a name
 """The name of the key that is derived from a backup's passphrase."""
 
 
-class CannotDecrypt(Exception):
+class DecryptionError(Exception):
     """Raised if a secret's key is missing, or if the secret is corrupt or bound to another location."""
 
 
@@ -22,9 +22,9 @@ class SecretKeys(Protocol):
     """Encrypts secret values with the newest key, and decrypts them with the key that encrypted them."""
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value, bound to `location`. Raises CannotDecrypt if there is no key."""
+        """Encrypt a value, bound to `location`. Raises DecryptionError if there is no key."""
         ...
 
     def open(self, secret: Secret, location: str) -> PropertyValue:
-        """Return the decrypted value of a secret. Raises CannotDecrypt."""
+        """Return the decrypted value of a secret. Raises DecryptionError."""
         ...

@@ -4,7 +4,7 @@ A call can raise these errors. Each line says what the error means and what to d
 
     StoreError
     ├── StoreUnavailable    nothing was executed; retry later
-    ├── OutcomeUnknown      the commit was executed, or may still be executed, or never will be; read to find out,
+    ├── CommitOutcomeUnknown      the commit was executed, or may still be executed, or never will be; read to find out,
     │                       but expect that it may be executed after that read (design §4 rule 8)
     ├── Compacted           a watch requested a compacted revision; read everything again, then watch
     ├── StoreRefused        the store will never accept this request (too large, malformed); a bug in Quorate
@@ -29,11 +29,11 @@ class StoreUnavailable(StoreError):
     """Raised if the store certainly did not execute the request."""
 
 
-class OutcomeUnknown(StoreError):
+class CommitOutcomeUnknown(StoreError):
     """Raised if it is unknown whether the store has executed a commit, or still will."""
 
 
-class Compacted(StoreError):
+class RevisionCompacted(StoreError):
     """Raised if the requested revision was compacted. `oldest` is the first revision that is left."""
 
     def __init__(self, oldest: int) -> None:
@@ -68,7 +68,7 @@ class Store(Protocol):
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Atomically apply all writes if all guards hold, and otherwise none.
 
-        Raises StoreUnavailable (certainly not executed), OutcomeUnknown (timeout or lost response after the request was
+        Raises StoreUnavailable (certainly not executed), CommitOutcomeUnknown (timeout or lost response after the request was
         sent), StoreRefused or StoreAlarm. The request is never retried automatically.
         """
         ...
@@ -76,7 +76,7 @@ class Store(Protocol):
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
         """Yield every change of keys under `prefix` after `after_revision`, in order, without gaps or duplicates.
 
-        After a lost connection, the watch reconnects and resumes. Raises Compacted if it cannot resume. It periodically
+        After a lost connection, the watch reconnects and resumes. Raises RevisionCompacted if it cannot resume. It periodically
         yields an empty batch as a progress notification.
         """
         ...

@@ -26,7 +26,7 @@ class Worker(Protocol):
         ...
 
 
-class Reference(LocalValue):
+class DaemonObjectRef(LocalValue):
     """Marks an object that stays in the daemon, instead of being pickled for the worker."""
 
     target: object
@@ -37,4 +37,4 @@ def by_reference(target: T) -> T:
 
     These calls block, even those of coroutines. Their results are cached for the duration of the job.
     """
-    return cast("T", Reference(target))
+    return cast("T", DaemonObjectRef(target))

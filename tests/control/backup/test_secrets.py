@@ -19,11 +19,11 @@ from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import encode, replace
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.problems import Problem, Refused
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
+from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.fencing import FenceChange, NewFenceDevice
 
-SAVED = read_keyring_text(f"{PASS_PHRASE_KEY} {'a1' * 32}\n")
+SAVED = read_keyring_text(f"{PASSPHRASE_KEY_NAME} {'a1' * 32}\n")
 PDU = NewFenceDevice(name="PDU", agent="fence_twin", plugs={"node3": "7"}, secrets={"pin": "hush"})
 
 
@@ -67,9 +67,9 @@ async def test_database_holds_secrets_of_fence_devices_only_in_sealed_form(world
 
 async def test_sealed_secret_cannot_be_opened_for_another_object_or_with_another_key(world: NodeInMemory) -> None:
     await create(world)
-    with pytest.raises(CannotDecrypt, match="pin of fence device other"):
+    with pytest.raises(DecryptionError, match="pin of fence device other"):
         decrypt_secrets(replace(pdu(world), name="other"), world.secret_keys)
-    with pytest.raises(CannotDecrypt, match="which this node does not have"):
+    with pytest.raises(DecryptionError, match="which this node does not have"):
         decrypt_secrets(pdu(world), read_keyring_text(generate_key().decode()))
 
 
@@ -153,7 +153,7 @@ async def test_secrets_in_a_backup_are_restored_only_with_its_pass_phrase(world:
     assert pdu(world) == before, "the same value is no change"
     await set_pin(world, "newer")
     with pytest.raises(Refused) as caught:
-        await put_back(world, archive, read_keyring_text(f"{PASS_PHRASE_KEY} {'b2' * 32}\n"))
+        await put_back(world, archive, read_keyring_text(f"{PASSPHRASE_KEY_NAME} {'b2' * 32}\n"))
     assert "pass_phrase_wrong" in {problem.code for problem in caught.value.problems}
     assert (await put_back(world, archive)).keys() == {"secret_kept"}
     assert await put_back(world, archive, SAVED) == {}

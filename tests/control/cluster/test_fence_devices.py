@@ -18,7 +18,7 @@ from quorate.model.base import encode, replace
 from quorate.model.cluster.fencing import FenceAttempt, FenceHistory
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
-from quorate.ports.fencing import AgentResult
+from quorate.ports.fencing import FenceAgentResult
 from quorate.schema.fencing import NewFenceDevice
 
 GOOD = NewFenceDevice(
@@ -110,5 +110,5 @@ async def test_fence_device_check_asks_for_the_state_of_every_plug_and_switches_
     assert {call["action"] for call in world.agents.calls} == {"monitor", "status"}
     assert world.agents.calls[1]["passwd"] == "hidden one"
     del world.agents.plugs["7"]
-    world.agents.answers = [AgentResult(None, "there is no agent")]
+    world.agents.answers = [FenceAgentResult(None, "there is no agent")]
     assert not (await run_device_test(world, "ipmi")).succeeded

@@ -29,7 +29,7 @@ from quorate.core.quorum.storage_claims import (
     desired_control_mode,
     has_active_peer,
 )
-from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
+from quorate.ports.quorum_storage import ClaimRefused, RaftPosition, StorageClaim, StorageLost
 from quorate.runtime.overriding import override
 
 T = TypeVar("T")
@@ -56,7 +56,7 @@ class Node:
         self.powered = True
         self.frozen_until = 0.0
         self.lease_until = 1e9
-        self.claims: dict[object, Claim] = {}
+        self.claims: dict[object, StorageClaim] = {}
         self.writes = False
         """True if the member runs. Then it may write at any moment."""
         self.begin()
@@ -112,9 +112,9 @@ class Node:
         self.claims = {key: seen.claim} if seen.claim else {}
         self.keeping.on_claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), at)
 
-    def claim(self, at: float, still: Claim | None) -> None:
+    def claim(self, at: float, still: StorageClaim | None) -> None:
         try:
-            self.control = now(self.way.claim("c", self.number, unchanged_claim=still, newest=Progress()))
+            self.control = now(self.way.claim("c", self.number, unchanged_claim=still, newest=RaftPosition()))
         except (ClaimRefused, StorageLost):
             self.keeping.on_claim_refused(at)
         else:
@@ -123,7 +123,7 @@ class Node:
     def renew(self, at: float) -> None:
         assert self.control is not None
         try:
-            now(self.control.renew(Progress()))
+            now(self.control.renew(RaftPosition()))
         except StorageLost:
             self.keeping.on_claim_lost()
         else:

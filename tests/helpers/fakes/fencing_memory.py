@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quorate.model.base import MutableState, field
-from quorate.ports.fencing import AgentResult
+from quorate.ports.fencing import FenceAgentResult
 
 
 class MemoryAgents(MutableState, dict=True):  # tests replace methods
@@ -14,7 +14,7 @@ class MemoryAgents(MutableState, dict=True):  # tests replace methods
     plugs: dict[str, bool] = {}
     """Says for the name of each plug if the plug is on."""
     installed: set[str] = field(default_factory=lambda: {"fence_twin"})
-    answers: list[AgentResult] = []
+    answers: list[FenceAgentResult] = []
     """The answers that the next calls return, whatever their action is."""
     calls: list[dict[str, str]] = []
 
@@ -22,27 +22,27 @@ class MemoryAgents(MutableState, dict=True):  # tests replace methods
         """Return True if a fence agent with this name is installed."""
         return agent in self.installed
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentResult:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
         """Carry out the action on the plug in memory, or return the next answer that a test has set."""
         del timeout_s
         self.calls.append(dict(inputs))
         plug = inputs.get("plug", "")
         if not self.has(agent):
-            return AgentResult(None, f"there is no agent {agent} on this machine")
+            return FenceAgentResult(None, f"there is no agent {agent} on this machine")
         if self.answers:
             return self.answers.pop(0)
         match inputs.get("action"):
             case "monitor":
-                return AgentResult(0)
+                return FenceAgentResult(0)
             case _ if plug not in self.plugs:
-                return AgentResult(1, f"no plug {plug}")
+                return FenceAgentResult(1, f"no plug {plug}")
             case "status":
-                return AgentResult(0 if self.plugs[plug] else 2)
+                return FenceAgentResult(0 if self.plugs[plug] else 2)
             case "off":
                 self.plugs[plug] = False
-                return AgentResult(0)
+                return FenceAgentResult(0)
             case "on" | "reboot":
                 self.plugs[plug] = True
-                return AgentResult(0)
+                return FenceAgentResult(0)
             case action:
-                return AgentResult(1, f"no action {action}")
+                return FenceAgentResult(1, f"no action {action}")

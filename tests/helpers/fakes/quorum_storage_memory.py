@@ -11,14 +11,14 @@ import itertools
 
 from quorate.model.base import MutableState, field, replace
 from quorate.model.problems import Problem, error
-from quorate.ports.quorum_storage import Claim, ClaimEvidence, ClaimRefused, Progress, StorageLost
+from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition, StorageClaim, StorageLost
 
 
 class MemoryStorage(MutableState):
     """A quorum storage in memory, and the nodes that cannot reach it."""
 
     lock_ends_with_holder: bool = True
-    claim: Claim | None = None
+    claim: StorageClaim | None = None
     yielded: bool = False
     holder: str = ""
     """The `start` of the claim whose lock is still held. Processes that hold this lock can still write to the
@@ -38,11 +38,11 @@ class MemoryStorage(MutableState):
         if self.claim is not None and self.claim.node == node:
             self.holder = ""
 
-    def copy(self) -> tuple[Claim | None, bool]:
+    def copy(self) -> tuple[StorageClaim | None, bool]:
         """Return a copy of the claim on the storage, which `put_back` can restore later."""
         return self.claim, self.yielded
 
-    def put_back(self, snapshot: tuple[Claim | None, bool]) -> None:
+    def put_back(self, snapshot: tuple[StorageClaim | None, bool]) -> None:
         """Restore an older copy of the claim, as if somebody had restored a snapshot of the storage."""
         self.claim, self.yielded = snapshot
 
@@ -69,14 +69,20 @@ class MemoryStorageAccess:
         self.answer()
         return ()
 
-    async def evidence(self) -> ClaimEvidence:
+    async def evidence(self) -> ClaimState:
         """See `QuorumStorage.evidence`."""
         self.answer()
         storage = self.storage
-        return ClaimEvidence(storage.claim, storage.claim is not None and storage.yielded, locked=bool(storage.holder))
+        return ClaimState(storage.claim, storage.claim is not None and storage.yielded, locked=bool(storage.holder))
 
     async def claim(
-        self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
+        self,
+        cluster: str,
+        node: int,
+        *,
+        unchanged_claim: StorageClaim | None,
+        newest: RaftPosition,
+        known: bool = False,
     ) -> MemoryControl:
         """See `QuorumStorage.claim`."""
         self.answer()
@@ -87,7 +93,7 @@ class MemoryStorageAccess:
             raise ClaimRefused(error("quorum_storage_foreign", cluster=previous.cluster))
         if previous is None and known:
             raise ClaimRefused(error("quorum_storage_empty"))
-        progress = previous.progress if previous is not None else Progress()
+        progress = previous.progress if previous is not None else RaftPosition()
         if progress < newest:
             raise ClaimRefused(error("quorum_storage_older", found=progress.description, seen=newest.description))
         if (
@@ -97,7 +103,7 @@ class MemoryStorageAccess:
             and previous != unchanged_claim
         ):
             raise ClaimRefused(error("quorum_storage_claim_moves", node=previous.node))
-        storage.claim = Claim(cluster, node, f"start-{next(storage.starts)}", 0, progress)
+        storage.claim = StorageClaim(cluster, node, f"start-{next(storage.starts)}", 0, progress)
         storage.yielded, storage.holder = False, storage.claim.start
         return MemoryControl(self, storage.claim)
 
@@ -105,14 +111,14 @@ class MemoryStorageAccess:
 class MemoryControl:
     """Implements `Control` for a node that has claimed the storage in memory."""
 
-    def __init__(self, way: MemoryStorageAccess, claim: Claim) -> None:
+    def __init__(self, way: MemoryStorageAccess, claim: StorageClaim) -> None:
         self._way = way
         self._lost = False
         self.claim = claim
         self.data_dir = "/nowhere/member"
         self.descriptors: tuple[int, ...] = ()
 
-    async def renew(self, progress: Progress) -> None:
+    async def renew(self, progress: RaftPosition) -> None:
         """Raise the beat in the claim, to keep control of the storage. Raises StorageLost."""
         if not self._owns():
             self._lost = True

@@ -31,7 +31,7 @@ from quorate.model.records import (
     WatchEvent,
     Write,
 )
-from quorate.ports.store import Compacted, StoreRefused
+from quorate.ports.store import RevisionCompacted, StoreRefused
 
 FIRST_REVISION = 1
 """The revision of a database to which nothing was ever written, as in etcd."""
@@ -84,11 +84,11 @@ class MemoryEngine:
     def changes_after(self, revision: int, prefix: str = "") -> tuple[WatchBatch, ...]:
         """Return the changes that a watch at `revision` has not seen yet: one batch per revision that changed `prefix`.
 
-        The result is complete up to `self.position`. Raises Compacted if a change after `revision` may be deleted from
+        The result is complete up to `self.position`. Raises RevisionCompacted if a change after `revision` may be deleted from
         the history.
         """
         if revision < self.compacted_revision:
-            raise Compacted(self.compacted_revision)
+            raise RevisionCompacted(self.compacted_revision)
         batches = []
         start = bisect_right(self._history, revision, key=lambda batch: batch.position.revision)
         for batch in self._history[start:]:
@@ -100,11 +100,11 @@ class MemoryEngine:
     def compact(self, revision: int) -> None:
         """Delete the history up to and including `revision`.
 
-        The items stay, and a watch after `revision` still works. Raises Compacted if the history up to `revision` is
+        The items stay, and a watch after `revision` still works. Raises RevisionCompacted if the history up to `revision` is
         already deleted, and StoreRefused if `revision` does not exist yet.
         """
         if revision <= self.compacted_revision:
-            raise Compacted(self.compacted_revision)
+            raise RevisionCompacted(self.compacted_revision)
         if revision > self.revision:
             raise StoreRefused(f"revision {revision} lies in the future, the database is at {self.revision}")
         self.compacted_revision = revision

@@ -17,7 +17,7 @@ from enum import Enum
 from fakes.store_engine import MemoryEngine
 from quorate.model.base import LocalValue
 from quorate.model.records import CommitResult, Guard, Put, StorePosition, StoreSnapshot, WatchBatch, Write
-from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreUnavailable
+from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreError, StoreUnavailable
 
 __all__ = ["Call", "Fault", "MemoryClient", "MemoryEngine", "MemoryStore", "Script"]
 
@@ -105,7 +105,7 @@ class MemoryStore:
             self._answers.popleft().set()
 
     def compact(self, revision: int) -> None:
-        """Compact the history. Watches that have not reached `revision` end with Compacted."""
+        """Compact the history. Watches that have not reached `revision` end with RevisionCompacted."""
         self.engine.compact(revision)
         self.wake()
 
@@ -193,18 +193,18 @@ class MemoryClient:
             case Fault.UNAVAILABLE:
                 raise StoreUnavailable("the twin was told so")
             case Fault.NEVER_EXECUTED:
-                raise OutcomeUnknown("the request was lost")
+                raise CommitOutcomeUnknown("the request was lost")
             case Fault.LATE_EXECUTION:
                 self._store.delay(call)
-                raise OutcomeUnknown("the request is on its way")
+                raise CommitOutcomeUnknown("the request is on its way")
             case _:
                 committed = self._store.execute(call)
         if fault is Fault.LOST_ANSWER:
-            raise OutcomeUnknown("the response was lost")
+            raise CommitOutcomeUnknown("the response was lost")
         if fault is Fault.ALARM_AFTER_EXECUTION:
             raise StoreAlarm("NOSPACE")
         if fault is Fault.LATE_ANSWER and not await self._store.answer_released(timeout_s):
-            raise OutcomeUnknown("no response in time")
+            raise CommitOutcomeUnknown("no response in time")
         await asyncio.sleep(0)  # other tasks may run between execution and answer
         return committed
 

@@ -24,7 +24,7 @@ from quorate.core.quorum.storage_claims import (
     desired_control_mode,
     has_active_peer,
 )
-from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
+from quorate.ports.quorum_storage import ClaimRefused, RaftPosition, StorageClaim, StorageLost
 from simulator.connections import Media
 from simulator.machine import Machine
 from simulator.options import Options
@@ -59,7 +59,7 @@ class SimStorageProcess:
         self._timer = 0
         self._keeping: QuorumStorageController | None = None
         self._control: MemoryControl | None = None
-        self._claims: dict[object, Claim] = {}
+        self._claims: dict[object, StorageClaim] = {}
         self._started = False
         self._alone_since = 0.0
 
@@ -179,12 +179,12 @@ class SimStorageProcess:
         self._claims = {key: seen.claim} if seen.claim else {}
         keeping.on_claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), now)
 
-    def _claim(self, keeping: QuorumStorageController, now: float, still: Claim | None) -> None:
+    def _claim(self, keeping: QuorumStorageController, now: float, still: StorageClaim | None) -> None:
         machine = self._machine
         assert self._storage is not None
         way = self._storage.access_for(machine.number)
         try:
-            self._control = _now(way.claim("c", machine.number, unchanged_claim=still, newest=Progress()))
+            self._control = _now(way.claim("c", machine.number, unchanged_claim=still, newest=RaftPosition()))
         except (ClaimRefused, StorageLost):
             keeping.on_claim_refused(now)
             return
@@ -195,7 +195,7 @@ class SimStorageProcess:
     def _renew(self, keeping: QuorumStorageController, now: float) -> None:
         assert self._control is not None
         try:
-            _now(self._control.renew(Progress()))
+            _now(self._control.renew(RaftPosition()))
         except StorageLost:
             keeping.on_claim_lost()
         else:

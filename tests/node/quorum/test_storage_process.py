@@ -17,7 +17,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.quorum import storage_process
 from quorate.node.quorum.quorum_resource import QuorumStorageConnection
 from quorate.node.quorum.storage_process import QuorumStorageProcess, StorageState
-from quorate.ports.quorum_storage import Progress
+from quorate.ports.quorum_storage import RaftPosition
 from quorate.runtime.threads import in_thread
 from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
@@ -34,7 +34,9 @@ async def used_storage(tmp_path: Path) -> tuple[Path, FilePaths]:
     directory, file_paths = tmp_path / "storage", FilePaths(tmp_path / "node")
     for made in (directory, file_paths.quorum_socket.parent, file_paths.quorum_seen.parent):
         made.mkdir(parents=True, exist_ok=True)
-    control = await DirectoryStorage(directory, timeout_s=20.0).claim("c", 2, unchanged_claim=None, newest=Progress())
+    control = await DirectoryStorage(directory, timeout_s=20.0).claim(
+        "c", 2, unchanged_claim=None, newest=RaftPosition()
+    )
     await control.give_up()
     return directory, file_paths
 

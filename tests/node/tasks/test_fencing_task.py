@@ -27,12 +27,12 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put, WatchEvent
 from quorate.model.security.secret import fence_associated_data
 from quorate.node.tasks.fencing import SELF_FENCE_GRACE_S, FencingTask
-from quorate.ports.fencing import AgentResult
+from quorate.ports.fencing import FenceAgentResult
 
 KEYS = generate_key()
 TICK_S = 0.05
 SUSPICION = SuspicionRecord(id="1.a.1", author=1, epoch=1)
-BAD = AgentResult(1, "no answer")
+BAD = FenceAgentResult(1, "no answer")
 
 
 def device(name: str, plug: str = "7", **more: object) -> FenceDevice:
@@ -146,7 +146,7 @@ async def test_fence_agent_gets_its_secret_and_the_history_names_an_unreadable_o
 async def test_next_fencing_level_is_tried_if_one_device_of_a_level_fails() -> None:
     first = device("feed a", level=1, retries=1, action="reboot"), device("feed b", "8", level=1, retries=0)
     async with world(*first, device("storage", level=2)) as made:
-        made.agents.answers = [AgentResult(0), BAD]
+        made.agents.answers = [FenceAgentResult(0), BAD]
         assert await made.fence()
         assert [(a.device, a.succeeded) for a in made.history.attempts] == [
             ("feed b", False), ("feed a", True), ("storage", True),
@@ -161,7 +161,7 @@ async def test_fencing_is_retried_and_no_proof_is_written_if_every_call_fails(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     async with world(device("ipmi", retries=2)) as made:
-        made.agents.answers = [BAD, AgentResult(None, "it took longer"), BAD]
+        made.agents.answers = [BAD, FenceAgentResult(None, "it took longer"), BAD]
         assert not await made.fence()
         assert [a.detail for a in made.history.attempts] == ["no answer", "it took longer", "no answer"]
         assert attestation_of(made.view.authority.members[3].record) is None
@@ -181,7 +181,7 @@ async def test_node_that_clears_the_suspicion_during_the_call_is_not_recorded_as
         keeper = made.keeper()
         called = made.agents.call
 
-        async def slow(agent: str, inputs: object, timeout_s: float) -> AgentResult:
+        async def slow(agent: str, inputs: object, timeout_s: float) -> FenceAgentResult:
             await made.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a")))
             return await called(agent, inputs, timeout_s)  # type: ignore[arg-type]
 

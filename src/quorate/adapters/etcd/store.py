@@ -1,7 +1,7 @@
 """The `Store` port, implemented with etcd.
 
 A commit is one etcd transaction (Txn), which reads the guarded keys if a guard fails. It is sent once, and to another
-endpoint only if the first provably executed nothing (`errors`). Otherwise it raises OutcomeUnknown. A read is one Txn
+endpoint only if the first provably executed nothing (`errors`). Otherwise it raises CommitOutcomeUnknown. A read is one Txn
 of range requests, retried until its timeout. Watches resume after a broken connection.
 
 Reads go through the Raft log. The cheaper ReadIndex could return stale values after a process pause or a leader change,
@@ -41,7 +41,14 @@ from quorate.model.records import (
     WatchBatch,
     Write,
 )
-from quorate.ports.store import Compacted, OutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
+from quorate.ports.store import (
+    CommitOutcomeUnknown,
+    RevisionCompacted,
+    StoreAlarm,
+    StoreError,
+    StoreRefused,
+    StoreUnavailable,
+)
 from quorate.runtime.threads import in_thread
 
 WATCH_IDLE_TIMEOUT_S = 1.0
@@ -120,14 +127,14 @@ class EtcdStore:
         try:
             txn_response = await self._etcd_client.txn(request, timeout_s=timeout_s, repeatable=False)
         except EtcdError as error:
-            raise _store_error(error, default_error=OutcomeUnknown) from error
+            raise _store_error(error, default_error=CommitOutcomeUnknown) from error
         position = self._position_of(txn_response)
         return CommitResult(position, txn_response.succeeded, () if txn_response.succeeded else _items(txn_response))
 
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
         """Yield the changes under `prefix` after a revision, reconnecting as needed (see `Store.watch`).
 
-        Raises Compacted even if only one revision could be missing. Raises StoreUnavailable if there is no endpoint,
+        Raises RevisionCompacted even if only one revision could be missing. Raises StoreUnavailable if there is no endpoint,
         which happens if the quorum resource is the only voter and no node runs it.
         """
         watch_state = WatchState(
@@ -151,15 +158,15 @@ class EtcdStore:
     async def compact(self, revision: int) -> None:
         """Compact the history up to `revision`.
 
-        Watches that have not reached it fail with Compacted. Raises Compacted if it is already compacted, and the
+        Watches that have not reached it fail with RevisionCompacted. Raises RevisionCompacted if it is already compacted, and the
         errors of `commit`.
         """
         try:
             await self._etcd_client.compact(revision)
         except EtcdError as error:
             if isinstance(error, Refused) and "has been compacted" in error.message:
-                raise Compacted(revision) from error
-            raise _store_error(error, default_error=OutcomeUnknown) from error
+                raise RevisionCompacted(revision) from error
+            raise _store_error(error, default_error=CommitOutcomeUnknown) from error
 
     async def _read_stream(self, endpoint: str, watch_state: WatchState) -> AsyncGenerator[WatchBatch]:
         now = asyncio.get_running_loop().time

@@ -21,7 +21,7 @@ from __future__ import annotations
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Event, WatchCreateRequest, WatchResponse
 from quorate.model.records import StorePosition, WatchBatch, WatchEvent
-from quorate.ports.store import Compacted
+from quorate.ports.store import RevisionCompacted
 
 
 class WatchBroken(EtcdError):
@@ -60,10 +60,10 @@ class WatchState:
     def receive(self, message: WatchResponse) -> WatchBatch | None:
         """Process a watch response. Return a batch of events or a progress update, or None if there is none yet.
 
-        Raises Compacted if the history was compacted, and WatchBroken if the stream must be reopened.
+        Raises RevisionCompacted if the history was compacted, and WatchBroken if the stream must be reopened.
         """
         if message.compact_revision:
-            raise Compacted(message.compact_revision)
+            raise RevisionCompacted(message.compact_revision)
         if message.canceled:
             raise WatchBroken(message.cancel_reason or "etcd cancelled the watch")
         if message.created:

@@ -27,7 +27,7 @@ from quorate.adapters.scsi.disks import Disk, DiskNotReservable
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
-from quorate.ports.quorum_storage import Claim, ClaimEvidence, ClaimRefused, Progress, StorageLost
+from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition, StorageClaim, StorageLost
 
 MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
@@ -131,7 +131,7 @@ class BlockDeviceStorage:
         """Return problems if the device cannot be reserved, is in use, or has no suitable file system."""
         return await self.worker.run(self._check)
 
-    async def evidence(self) -> ClaimEvidence:
+    async def evidence(self) -> ClaimState:
         """Return which node holds the SCSI reservation, and its renewal counter.
 
         Raises StorageLost, even if the device is only busy on this node, because that would prevent a takeover.
@@ -146,11 +146,17 @@ class BlockDeviceStorage:
 
         seen = await self.worker.run(probe)
         if seen is None or not seen.node:
-            return ClaimEvidence(None, yielded=seen is not None, locked=False)
-        return ClaimEvidence(_claim_of(seen), yielded=False, locked=False)
+            return ClaimState(None, yielded=seen is not None, locked=False)
+        return ClaimState(_claim_of(seen), yielded=False, locked=False)
 
     async def claim(
-        self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
+        self,
+        cluster: str,
+        node: int,
+        *,
+        unchanged_claim: StorageClaim | None,
+        newest: RaftPosition,
+        known: bool = False,
     ) -> ReservedDevice:
         """Take or preempt the SCSI reservation, mount the disk, and check that its data is ours and current.
 
@@ -222,16 +228,16 @@ class BlockDeviceStorage:
         except OSError as problem:
             raise ClaimRefused(error("quorum_disk_not_mounted", problem=problem)) from problem
 
-    def _write_claim(self, key: ReservationKey, cluster: str, newest: Progress, *, known: bool) -> Claim:
+    def _write_claim(self, key: ReservationKey, cluster: str, newest: RaftPosition, *, known: bool) -> StorageClaim:
         read = _parse_record(self.medium.read_progress())
         if read is not None and read[0].cluster != cluster:
             raise ClaimRefused(error("quorum_storage_foreign", cluster=read[0].cluster))
         if read is None and known:
             raise ClaimRefused(error("quorum_storage_empty"))
-        last_progress = read[0].progress if read is not None else Progress()
+        last_progress = read[0].progress if read is not None else RaftPosition()
         if last_progress < newest:
             raise ClaimRefused(error("quorum_storage_older", found=last_progress.description, seen=newest.description))
-        claim = Claim(cluster, key.node, f"{key.start:x}", key.renewal, last_progress)
+        claim = StorageClaim(cluster, key.node, f"{key.start:x}", key.renewal, last_progress)
         self.medium.write_progress(claim_block.encode(claim, yielded=False))
         return claim
 
@@ -263,7 +269,7 @@ class BlockDeviceStorage:
 class ReservedDevice:
     """The handle of a quorum disk whose SCSI reservation this node holds. Implements `Control`."""
 
-    def __init__(self, device: BlockDeviceStorage, key: ReservationKey, claim: Claim, directory: str) -> None:
+    def __init__(self, device: BlockDeviceStorage, key: ReservationKey, claim: StorageClaim, directory: str) -> None:
         self._device = device
         self._key = key
         self._lost = self._given_up = False
@@ -271,13 +277,13 @@ class ReservedDevice:
         self.descriptors = device.medium.descriptors
         self.data_dir = f"{directory}/member"
 
-    async def renew(self, progress: Progress) -> None:
+    async def renew(self, progress: RaftPosition) -> None:
         """Renew the reservation key, and store the etcd member's Raft position if it advanced. Raises StorageLost."""
         if self._lost:
             raise StorageLost("this node does not control the quorum storage any more")
         last_progress = max(progress, self.claim.progress)
         key = self._key.renewed()
-        claim = Claim(self.claim.cluster, self.claim.node, self.claim.start, key.renewal, last_progress)
+        claim = StorageClaim(self.claim.cluster, self.claim.node, self.claim.start, key.renewal, last_progress)
 
         def work() -> None:
             self._device.renew_key(self._key)
@@ -311,7 +317,7 @@ class ReservedDevice:
             await self._device.worker.clean_up(lambda: self._device.release_control(self._key, permanently=permanently))
 
 
-def _parse_record(block: bytes) -> tuple[Claim, bool] | None:
+def _parse_record(block: bytes) -> tuple[StorageClaim, bool] | None:
     """Return None if the block was never written. Raises ClaimRefused if it is corrupt."""
     try:
         return claim_block.decode(block)
@@ -319,5 +325,5 @@ def _parse_record(block: bytes) -> tuple[Claim, bool] | None:
         raise ClaimRefused(error("quorum_storage_damaged", problem=problem)) from problem
 
 
-def _claim_of(key: ReservationKey) -> Claim:
-    return Claim("", key.node, f"{key.start:x}", key.renewal, Progress())
+def _claim_of(key: ReservationKey) -> StorageClaim:
+    return StorageClaim("", key.node, f"{key.start:x}", key.renewal, RaftPosition())

@@ -10,7 +10,7 @@ import hashlib
 import json
 from typing import Final
 
-from quorate.ports.quorum_storage import Claim, Progress
+from quorate.ports.quorum_storage import RaftPosition, StorageClaim
 
 CLAIM_BLOCK_BYTES: Final = 512
 _DIGEST_BYTES: Final = 16
@@ -21,7 +21,7 @@ class CorruptClaimBlock(Exception):
     """Raised if the block that records the holder of the quorum storage is corrupt or has an unknown version."""
 
 
-def encode(claim: Claim, *, yielded: bool) -> bytes:
+def encode(claim: StorageClaim, *, yielded: bool) -> bytes:
     """Serialize a node's claim on the quorum storage as a checksummed block. Raises ValueError if too large."""
     body = json.dumps(
         [
@@ -36,7 +36,7 @@ def encode(claim: Claim, *, yielded: bool) -> bytes:
     return body + _digest(body)
 
 
-def decode(block: bytes) -> tuple[Claim, bool] | None:
+def decode(block: bytes) -> tuple[StorageClaim, bool] | None:
     """Parse a claim on the quorum storage. Return it, and whether its node has released the storage.
 
     Return None if the block was never written. Raises CorruptClaimBlock.
@@ -48,7 +48,7 @@ def decode(block: bytes) -> tuple[Claim, bool] | None:
         raise CorruptClaimBlock("the claim record is damaged: its checksum is wrong")
     try:
         version, cluster, node, start, renewal, term, index, yielded = json.loads(body)
-        claim = Claim(str(cluster), int(node), str(start), int(renewal), Progress(int(term), int(index)))
+        claim = StorageClaim(str(cluster), int(node), str(start), int(renewal), RaftPosition(int(term), int(index)))
     except (ValueError, TypeError, ArithmeticError, RecursionError) as problem:
         raise CorruptClaimBlock(f"the claim record is damaged: {problem}") from problem
     if version != _VERSION:

@@ -28,7 +28,7 @@ from quorate.files.path_rights import replaceable_path_problem, unsafe_symlink_p
 from quorate.files.paths import read_head, try_fsync_directory
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
-from quorate.ports.quorum_storage import Claim, ClaimEvidence, ClaimRefused, Progress, StorageLost
+from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition, StorageClaim, StorageLost
 
 LOCAL_FS_TYPES: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs", "overlay"})
 """Local file systems, on which a lock is released as soon as its holder dies."""
@@ -57,21 +57,27 @@ class DirectoryStorage:
         """Return problems if the directory is missing, is not writable, or lacks working locks."""
         return await self.worker.run(self._check)
 
-    async def evidence(self) -> ClaimEvidence:
+    async def evidence(self) -> ClaimState:
         """Return which node has claimed the quorum directory, and whether it is locked. Raises StorageLost."""
         return await self.worker.run(self._evidence)
 
     async def claim(
-        self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
+        self,
+        cluster: str,
+        node: int,
+        *,
+        unchanged_claim: StorageClaim | None,
+        newest: RaftPosition,
+        known: bool = False,
     ) -> LockedDirectory:
         """Lock the quorum directory, check its data, and record this node as its holder.
 
         Raises ClaimRefused and StorageLost.
         """
-        wanted = Claim(cluster, node, secrets.token_hex(8), 0, Progress())
+        wanted = StorageClaim(cluster, node, secrets.token_hex(8), 0, RaftPosition())
         taken: list[int] = []
 
-        def work() -> Claim:
+        def work() -> StorageClaim:
             claim, lock = self._claim(wanted, unchanged_claim, newest, known=known)
             taken.append(lock)
             return claim
@@ -118,22 +124,22 @@ class DirectoryStorage:
             trial.unlink()
         return ()
 
-    def _evidence(self) -> ClaimEvidence:
+    def _evidence(self) -> ClaimState:
         read = self.read_claim()
         claim, yielded = read if read is not None else (None, False)
         try:
             descriptor = os.open(self.path / "lock", os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC)
         except FileNotFoundError:
             self.path.stat()  # check that the storage itself exists
-            return ClaimEvidence(claim, yielded, locked=False)
+            return ClaimState(claim, yielded, locked=False)
         try:
-            return ClaimEvidence(claim, yielded, locked=_is_locked(descriptor))
+            return ClaimState(claim, yielded, locked=_is_locked(descriptor))
         finally:
             os.close(descriptor)
 
     def _claim(
-        self, wanted: Claim, unchanged_claim: Claim | None, newest: Progress, *, known: bool
-    ) -> tuple[Claim, int]:
+        self, wanted: StorageClaim, unchanged_claim: StorageClaim | None, newest: RaftPosition, *, known: bool
+    ) -> tuple[StorageClaim, int]:
         if known and self.read_claim() is None:
             raise ClaimRefused(error("quorum_storage_empty", where=str(self.path)))  # before a file is created
         if reason := unsafe_symlink_problem(str(self.path / "member")):
@@ -147,8 +153,14 @@ class DirectoryStorage:
         return claim, lock
 
     def _claim_with_lock(
-        self, lock: int, wanted: Claim, unchanged_claim: Claim | None, newest: Progress, *, known: bool
-    ) -> Claim:
+        self,
+        lock: int,
+        wanted: StorageClaim,
+        unchanged_claim: StorageClaim | None,
+        newest: RaftPosition,
+        *,
+        known: bool,
+    ) -> StorageClaim:
         if not try_lock(lock):
             raise ClaimRefused(self._held_problem())
         read = self.read_claim()
@@ -158,7 +170,7 @@ class DirectoryStorage:
             raise ClaimRefused(problem)
         if previous is not None and not yielded and not self.lock_ends_with_holder and previous != unchanged_claim:
             raise ClaimRefused(error("quorum_storage_claim_moves", where=str(self.path), node=previous.node))
-        claim = replace(wanted, progress=previous.progress if previous is not None else Progress())
+        claim = replace(wanted, progress=previous.progress if previous is not None else RaftPosition())
         self.write_claim(claim, yielded=False, is_first=previous is None and not known)
         (self.path / "member").mkdir(mode=0o700, exist_ok=True)
         try_fsync_directory(self.path)  # the first claim has created both entries
@@ -171,17 +183,19 @@ class DirectoryStorage:
             holder = f"node {read[0].node}" if read is not None else holder
         return error("quorum_storage_held", where=str(self.path), holder=holder)
 
-    def _claim_problem(self, wanted: Claim, previous: Claim | None, newest: Progress) -> Problem | None:
+    def _claim_problem(
+        self, wanted: StorageClaim, previous: StorageClaim | None, newest: RaftPosition
+    ) -> Problem | None:
         if previous is not None and previous.cluster != wanted.cluster:
             return error("quorum_storage_foreign", where=str(self.path), cluster=previous.cluster)
-        last_progress = previous.progress if previous is not None else Progress()
+        last_progress = previous.progress if previous is not None else RaftPosition()
         if last_progress < newest:
             return error(
                 "quorum_storage_older", where=str(self.path), found=last_progress.description, seen=newest.description
             )
         return None
 
-    def read_claim(self) -> tuple[Claim, bool] | None:
+    def read_claim(self) -> tuple[StorageClaim, bool] | None:
         """Read the claim file. Return the holder's claim, and whether it has released the quorum storage.
 
         Return None if there is no claim. Raises OSError and CorruptClaimBlock.
@@ -198,7 +212,7 @@ class DirectoryStorage:
                     raise
         return None
 
-    def write_claim(self, claim: Claim, *, yielded: bool, is_first: bool = False) -> None:
+    def write_claim(self, claim: StorageClaim, *, yielded: bool, is_first: bool = False) -> None:
         """Write and fsync the file that records the holder of the quorum storage. Raises OSError.
 
         It is created only with `is_first`, because an unmount can leave an empty directory at any time.
@@ -215,7 +229,7 @@ class DirectoryStorage:
 class LockedDirectory:
     """The handle of a quorum directory whose lock this node holds. Implements `Control`."""
 
-    def __init__(self, storage: DirectoryStorage, claim: Claim, lock: int) -> None:
+    def __init__(self, storage: DirectoryStorage, claim: StorageClaim, lock: int) -> None:
         self._storage = storage
         self._lock = lock
         self._lost = False
@@ -227,7 +241,7 @@ class LockedDirectory:
         """The lock's file descriptor, or an empty tuple after the lock was released."""
         return (self._lock,) if self._lock >= 0 else ()
 
-    async def renew(self, progress: Progress) -> None:
+    async def renew(self, progress: RaftPosition) -> None:
         """Increment the renewal counter in the claim file, so that no other node takes over. Raises StorageLost."""
         renewed = replace(self.claim, renewal=self.claim.renewal + 1, progress=max(progress, self.claim.progress))
         await self._write(renewed, yielded=False)
@@ -259,7 +273,7 @@ class LockedDirectory:
             lock, self._lock = self._lock, -1
             await self._storage.worker.clean_up(lambda: os.close(lock))
 
-    async def _write(self, claim: Claim, *, yielded: bool) -> None:
+    async def _write(self, claim: StorageClaim, *, yielded: bool) -> None:
         if self._lost:
             raise StorageLost("this node does not control the quorum storage any more")
 

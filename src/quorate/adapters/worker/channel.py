@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Final, cast
 
 from quorate.model.base import LocalValue
-from quorate.ports.worker import Reference
+from quorate.ports.worker import DaemonObjectRef
 from quorate.runtime.tasks import first_of
 from quorate.runtime.threads import cpu_account, in_thread, use_pool, with_cpu_accounting
 
@@ -76,7 +76,7 @@ class _Channel:
         try:
             with self._connection.makefile("wb") as stream:
                 pickler = pickle.Pickler(stream, pickle.HIGHEST_PROTOCOL)
-                pickler.dispatch_table = {**copyreg.dispatch_table, Reference: self._keep}
+                pickler.dispatch_table = {**copyreg.dispatch_table, DaemonObjectRef: self._keep}
                 pickler.dump(message)
         except OSError as problem:
             raise ChannelClosed from problem
@@ -88,7 +88,7 @@ class _Channel:
         except (OSError, EOFError, pickle.UnpicklingError) as problem:
             raise ChannelClosed from problem
 
-    def _keep(self, reference: Reference) -> tuple[type[_Proxy], tuple[int]]:
+    def _keep(self, reference: DaemonObjectRef) -> tuple[type[_Proxy], tuple[int]]:
         self.targets.append(reference.target)
         return _Proxy, (len(self.targets) - 1,)
 

@@ -21,7 +21,7 @@ from quorate.model.base import encode, replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import Put, unchanged_guard
 from quorate.model.resources.workload import ResourceSpec
-from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
+from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreUnavailable
 
 CHECKPOINT_WRITE_TIMEOUT_S: Final = 10.0
 
@@ -48,7 +48,7 @@ async def restore_checkpoint_files(context: Context, wanted: BackupContents, *, 
                 await _put(context, wanted, spec, point, state)
             except (StoreUnavailable, StoreAlarm) as problem:
                 raise store_read_error(problem) from problem
-            except OutcomeUnknown as problem:
+            except CommitOutcomeUnknown as problem:
                 raise store_read_error(StoreUnavailable(str(problem))) from problem
 
 

@@ -27,7 +27,7 @@ from quorate.model.problems import Problem, error, warning
 from quorate.model.records import KeyValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.security.secret import Secret
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt, SecretKeys
+from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError, SecretKeys
 
 
 def secrets_for_backup(
@@ -65,7 +65,7 @@ def _saved(holder: H, cluster_keys: SecretKeys, backup_keys: SecretKeys | None, 
         made = (
             reencrypt(holder, cluster_keys, backup_keys) if backup_keys is not None else without_secret_values(holder)
         )
-    except CannotDecrypt:
+    except DecryptionError:
         made = without_secret_values(holder)
     missing += [describe_secret(made, name) for name, secret in made.secrets.items() if secret.missing]
     return made
@@ -133,10 +133,10 @@ def _restore_secret_values(
     made = {}
     for name, secret in holder.secrets.items():
         place, now = secret_associated_data(holder, name), current.get(name)
-        keys = backup_keys if secret.key == PASS_PHRASE_KEY else cluster_keys
+        keys = backup_keys if secret.key == PASSPHRASE_KEY_NAME else cluster_keys
         try:
             value = keys.open(secret, place) if keys is not None and not secret.missing else None
-        except CannotDecrypt as problem:
+        except DecryptionError as problem:
             value = None
             if keys is backup_keys:
                 secret_name = describe_secret(holder, name)

@@ -36,7 +36,7 @@ from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, Alert, AlertDel
 from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.records import unchanged_guard
 from quorate.ports.alerts import AlertMessage
-from quorate.ports.secret_keys import CannotDecrypt
+from quorate.ports.secret_keys import DecryptionError
 from quorate.runtime.threads import in_thread
 from quorate.schema.alerts import (
     AlertDelivery,
@@ -273,7 +273,7 @@ async def send_test_alert(context: Context, name: str, timeout_s: float = TEST_A
     cluster = view.cluster.record.name if view.cluster is not None else ""
     try:
         secrets = await in_thread(decrypt_secrets, receiver, context.secret_keys)
-    except CannotDecrypt as problem:
+    except DecryptionError as problem:
         refusal = error("alert_secret_unreadable", where="secrets", receiver=receiver.name, why=problem)
         raise Refused([refusal]) from problem
     node = node_name(view, context.node)

@@ -65,7 +65,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
 def build_certificate_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
-    """Build a certificate's store record, encrypting its private key. Raises CannotDecrypt or ValueError."""
+    """Build a certificate's store record, encrypting its private key. Raises DecryptionError or ValueError."""
     content = _leaf_certificate(certificate)
     return ClusterCertificate(
         certificate=certificate,

@@ -40,8 +40,8 @@ from quorate.model.cluster.fencing import (
 from quorate.model.problems import Problem, Refused, error, quote_name, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.security.secret_rule import is_secret_name
-from quorate.ports.fencing import AgentResult
-from quorate.ports.secret_keys import CannotDecrypt
+from quorate.ports.fencing import FenceAgentResult
+from quorate.ports.secret_keys import DecryptionError
 from quorate.runtime.threads import in_thread
 from quorate.schema.fencing import (
     FenceAttemptView,
@@ -269,7 +269,7 @@ async def run_device_test(context: Context, name: str) -> FenceTest:
     timeout_s = float(device.timeout_s)
     try:
         secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
-    except CannotDecrypt as problem:
+    except DecryptionError as problem:
         refusal = error("fence_secret_unreadable", where="secrets", device=device.name, why=problem)
         raise Refused([refusal]) from problem
     result = await context.agents.call(device.agent, agent_parameters(device, secrets, 0, "", "monitor"), timeout_s)
@@ -298,7 +298,7 @@ async def run_device_test(context: Context, name: str) -> FenceTest:
     )
 
 
-def _plug_check(view: ClusterView, node: int, result: AgentResult) -> FenceCheck:
+def _plug_check(view: ClusterView, node: int, result: FenceAgentResult) -> FenceCheck:
     """Evaluate a plug's power status. "Off" for a running node fails, as it would falsely confirm fencing."""
     name, member = node_name(view, node), view.authority.up().get(node)
     if result.status != 2:
@@ -309,7 +309,7 @@ def _plug_check(view: ClusterView, node: int, result: AgentResult) -> FenceCheck
     return FenceCheck(action="status", node=name, succeeded=True, found="off")
 
 
-def _result_text(result: AgentResult, succeeded: str) -> str:
+def _result_text(result: FenceAgentResult, succeeded: str) -> str:
     if result.status == 0:
         return succeeded
     return result.detail or f"exit status {result.status}"

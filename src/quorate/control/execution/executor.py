@@ -23,7 +23,7 @@ from quorate.model.base import LocalValue, Value, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.problems import Refused, error
 from quorate.model.records import CommitResult, Guard, KeyAbsent, KeyUnchanged, Put, StoreSnapshot, unchanged_guard
-from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
+from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
 
 A = TypeVar("A", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[A]]
@@ -240,7 +240,7 @@ async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
             while True:
                 try:
                     return await context.store.commit(change.guards, change.writes)
-                except OutcomeUnknown:
+                except CommitOutcomeUnknown:
                     unknown = True  # the transaction is applied at most once, so resending is safe
                 except StoreUnavailable as problem:
                     if not unknown and now() >= refuses_at_s:

@@ -17,7 +17,7 @@ from quorate.model.records import unchanged_guard
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.security.secret import Secret, alert_associated_data, fence_associated_data, resource_associated_data
-from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
+from quorate.ports.secret_keys import DecryptionError, SecretKeys
 
 SecretHolder = AlertReceiver | FenceDevice | ResourceSpec
 H = TypeVar("H", bound=SecretHolder)
@@ -75,7 +75,7 @@ def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: 
 def reencrypt(holder: H, old: SecretKeys, new: SecretKeys) -> H:
     """Return the object with every secret value decrypted with `old` and encrypted with the newest key of `new`.
 
-    Raises CannotDecrypt if a value cannot be decrypted.
+    Raises DecryptionError if a value cannot be decrypted.
     """
     made = {}
     for name, secret in holder.secrets.items():
@@ -101,7 +101,7 @@ def decrypt_resource_secrets(
         try:
             assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
             made[name] = change_context.secret_keys.open(secret, secret_associated_data(spec, name))
-        except CannotDecrypt as problem:
+        except DecryptionError as problem:
             secret_name, command = describe_secret(spec, name), command_to_set_secret(view, spec, name)
             raise Refused(
                 [error("secret_not_copied", where=spec.name, secret=secret_name, why=problem, command=command)]
@@ -135,16 +135,16 @@ def add_secret_placeholders(
 def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> dict[str, str]:
     """Return the decrypted secrets of a fence device or alert receiver.
 
-    Raises CannotDecrypt, which names the parameter that cannot be decrypted.
+    Raises DecryptionError, which names the parameter that cannot be decrypted.
     """
     made = {}
     for name, secret in device.secrets.items():
         try:
             made[name] = str(keys.open(secret, secret_associated_data(device, name)))
-        except CannotDecrypt as problem:
-            raise CannotDecrypt(f"{describe_secret(device, name)} cannot be read: {problem}") from problem
+        except DecryptionError as problem:
+            raise DecryptionError(f"{describe_secret(device, name)} cannot be read: {problem}") from problem
         if not made[name].isprintable():  # a restored value can contain anything, but a fence agent reads one line
-            raise CannotDecrypt(f"{describe_secret(device, name)} must be one line of text")
+            raise DecryptionError(f"{describe_secret(device, name)} must be one line of text")
     return made
 
 
@@ -152,12 +152,12 @@ def is_same_secret(current: Secret | None, value: PropertyValue, binding: str, k
     """Return True if the secret is already set to this value."""
     try:
         return current is not None and keys.open(current, binding) == value
-    except CannotDecrypt:
+    except DecryptionError:
         return False
 
 
 def _encrypt(keys: SecretKeys, value: PropertyValue, binding: str, set_by: str) -> Secret:
     try:
         return keys.seal(value, binding, set_by)
-    except CannotDecrypt as problem:
+    except DecryptionError as problem:
         raise Refused([error("secret_keys_unusable", where="secrets", why=problem)]) from problem

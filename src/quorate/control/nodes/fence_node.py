@@ -15,7 +15,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.fencing import FenceAction, FenceDevice
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
-from quorate.ports.secret_keys import CannotDecrypt
+from quorate.ports.secret_keys import DecryptionError
 from quorate.runtime.threads import in_thread
 
 
@@ -51,7 +51,7 @@ async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, 
 async def _failure_of(context: Context, device: FenceDevice, node: NodeSpec, action: FenceAction) -> str:
     try:
         secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
-    except CannotDecrypt as problem:
+    except DecryptionError as problem:
         return str(problem)
     inputs = agent_parameters(device, secrets, node.node, node.name, action)
     result = await context.agents.call(device.agent, inputs, float(device.timeout_s))

@@ -14,7 +14,7 @@ from quorate.files import key_names
 from quorate.model.problems import Problem, error
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
-from quorate.ports.secret_keys import CannotDecrypt
+from quorate.ports.secret_keys import DecryptionError
 
 
 def check_files(file_paths: FilePaths, identity: Identity, saved: SavedCluster) -> tuple[Problem, ...]:
@@ -53,7 +53,7 @@ def _check_heartbeat_key(path: Path) -> list[Problem]:
 def _check_secret_keys(path: Path) -> list[Problem]:
     try:
         read_keyring_file(path).check()
-    except CannotDecrypt as problem:
+    except DecryptionError as problem:
         return [_damaged(path, problem)]
     return []
 

@@ -41,12 +41,12 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.quorum.storage_server import QuorumStorageServer
 from quorate.ports.quorum_storage import (
-    Claim,
-    ClaimEvidence,
     ClaimRefused,
-    Control,
-    Progress,
+    ClaimState,
     QuorumStorage,
+    QuorumStorageHandle,
+    RaftPosition,
+    StorageClaim,
     StorageLost,
 )
 from quorate.runtime.child_programs import start_owned, stop_owned
@@ -133,8 +133,8 @@ class QuorumStorageProcess:
         self._order: StorageOrder | None = None
         self._storage: QuorumStorage | None = None
         self._storage_control: QuorumStorageController | None = None
-        self._control: Control | None = None
-        self._claims: dict[tuple[str, int, str, int], Claim] = {}
+        self._control: QuorumStorageHandle | None = None
+        self._claims: dict[tuple[str, int, str, int], StorageClaim] = {}
         self._stopping = False
         self._woken = asyncio.Event()
         self._state = self._load_state()
@@ -280,16 +280,18 @@ class QuorumStorageProcess:
         if over or storage_status.code == "quorum_storage_lost":
             self._update_status(code="", problem="", remedy="")
 
-    def _claim_status(self, seen: ClaimEvidence) -> ClaimStatus:
+    def _claim_status(self, seen: ClaimState) -> ClaimStatus:
         claim = seen.claim
         key = (claim.cluster, claim.node, claim.start, claim.renewal) if claim is not None else None
         self._claims = {key: claim} if key is not None and claim is not None else {}
         return ClaimStatus(key, free=claim is None or seen.yielded, locked=seen.locked)
 
-    async def _claim(self, storage_control: QuorumStorageController, order: StorageOrder, still: Claim | None) -> None:
+    async def _claim(
+        self, storage_control: QuorumStorageController, order: StorageOrder, still: StorageClaim | None
+    ) -> None:
         assert self._storage is not None
         sent_at = boot_time_s()
-        newest = Progress(self._state.term, self._state.index)
+        newest = RaftPosition(self._state.term, self._state.index)
         try:
             self._control = await self._storage.claim(
                 order.cluster, order.node, unchanged_claim=still, newest=newest, known=order.known
@@ -314,7 +316,7 @@ class QuorumStorageProcess:
         assert self._control is not None
         sent_at = boot_time_s()
         try:
-            await self._control.renew(Progress(order.term, order.index))
+            await self._control.renew(RaftPosition(order.term, order.index))
         except StorageLost as lost:
             _log(f"this node has lost control of the quorum storage: {lost}")
             storage_control.on_claim_lost()
@@ -457,7 +459,7 @@ class QuorumStorageProcess:
 
     # ---------------------------------------------------------------- saved log position
 
-    def _record_progress(self, progress: Progress) -> None:
+    def _record_progress(self, progress: RaftPosition) -> None:
         if (progress.term, progress.index) <= (self._state.term, self._state.index):
             return
         self._state = replace(self._state, term=progress.term, index=progress.index)

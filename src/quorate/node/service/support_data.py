@@ -28,7 +28,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.model.security.secret_mask import MIN_SUBSTRING_MASK_BYTES, SecretMask
 from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.node.config.paths import FilePaths
-from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
+from quorate.ports.secret_keys import DecryptionError, SecretKeys
 from quorate.ports.worker import Worker
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
@@ -175,7 +175,7 @@ class _Reader(LocalValue):
                         if not secret.missing
                         else ""
                     )
-                except CannotDecrypt:
+                except DecryptionError:
                     continue
                 found.update(substrings_to_mask(value), substrings_to_mask(value, has_names=isinstance(value, list)))
         # A short secret would be found in times and addresses, and the gaps there would reveal it.

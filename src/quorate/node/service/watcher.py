@@ -20,7 +20,7 @@ from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decisions.loop import DaemonStateMachine
-from quorate.ports.store import Compacted, StoreError, StoreUnavailable
+from quorate.ports.store import RevisionCompacted, StoreError, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
@@ -52,7 +52,7 @@ class Watcher:
         while True:
             try:
                 await self._read_and_watch()
-            except Compacted:
+            except RevisionCompacted:
                 continue
             except StoreError as problem:
                 log.retry("replication", detail=f"the cluster database cannot be read: {problem}")

@@ -33,7 +33,7 @@ from quorate.model.records import Delete, Guard, KeyUnchanged, Put, Write, uncha
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.alerts import AlertMessage, AlertSender
-from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
+from quorate.ports.secret_keys import DecryptionError, SecretKeys
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
@@ -204,7 +204,7 @@ async def deliver_alert(
     try:
         secrets = await in_thread(decrypt_secrets, receiver, secret_keys) if receiver.secrets else {}
         why = await sender.send(receiver, secrets, message)
-    except CannotDecrypt as problem:
+    except DecryptionError as problem:
         why = str(problem)
     except Exception as fault:  # noqa: BLE001 - one message that cannot be made must not end the others
         why = f"the message cannot be sent: {fault!r}"

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.node.tasks.checkpoint_store import StoredCheckpoint
-from quorate.ports.secret_keys import CannotDecrypt
+from quorate.ports.secret_keys import DecryptionError
 
 
 class UnusableCheckpointError(Exception):
@@ -40,7 +40,7 @@ class CheckpointCipher:
 
         try:
             key = encryption.read_keyring_file(self._key_file).checkpoint_keys()[0]
-        except CannotDecrypt as problem:
+        except DecryptionError as problem:
             raise OSError(str(problem)) from problem
         return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
 
@@ -56,9 +56,9 @@ class CheckpointCipher:
         why = ""
         try:
             for key in encryption.read_keyring_file(self._key_file).checkpoint_keys():
-                with contextlib.suppress(CannotDecrypt):
+                with contextlib.suppress(DecryptionError):
                     return encryption.decrypt(key, packed, f"{resource}/{checkpoint.id}")
-        except CannotDecrypt as problem:
+        except DecryptionError as problem:
             why = str(problem)
         raise UnusableCheckpointError(
             why or "it was encrypted in another cluster or for another object, or it is damaged"

@@ -20,7 +20,7 @@ from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import StoreChangeWaiter
-from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
+from quorate.ports.secret_keys import DecryptionError, SecretKeys
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
@@ -48,14 +48,14 @@ class ClusterCertificateTask:
             await self.wake.wait()
             try:
                 await self.check()
-            except (StoreError, CannotDecrypt, OSError, ValueError) as problem:
+            except (StoreError, DecryptionError, OSError, ValueError) as problem:
                 log.warning(
                     "cluster certificate",
                     detail=f"the certificate of the cluster's address is not up to date: {problem}",
                 )
 
     async def check(self) -> None:
-        """Issue a certificate if needed, and install the current one. Raises StoreError, CannotDecrypt and OSError."""
+        """Issue a certificate if needed, and install the current one. Raises StoreError, DecryptionError and OSError."""
         view, coordinator = self._context.view, self._context.view.authority.coordinator
         is_due = self._context.leads() and needs_new_certificate(view, self._context.wall_time_s())
         if coordinator is not None and is_due:

@@ -20,7 +20,7 @@ from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import group_ownership_guards
-from quorate.ports.store import OutcomeUnknown, Store
+from quorate.ports.store import CommitOutcomeUnknown, Store
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 from quorate.wire.program_requests import DONE, ProgramAnswer, error_response
@@ -59,7 +59,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
         try:
             if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_TIMEOUT_S)).succeeded:
                 return DONE
-        except OutcomeUnknown:
+        except CommitOutcomeUnknown:
             continue  # the next read shows whether the write was applied
         await asyncio.sleep(RETRY_INTERVAL_S)
     return error_response(409, error("assignment_over"))

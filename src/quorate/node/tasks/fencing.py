@@ -37,9 +37,9 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.ports.fencing import AgentResult, FenceAgents
-from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
-from quorate.ports.store import OutcomeUnknown, StoreError
+from quorate.ports.fencing import FenceAgentResult, FenceAgents
+from quorate.ports.secret_keys import DecryptionError, SecretKeys
+from quorate.ports.store import CommitOutcomeUnknown, StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
@@ -171,8 +171,8 @@ class FencingTask:
         at, began = self._context.wall_time(), self._now()
         try:
             secrets = await in_thread(decrypt_secrets, device, self._secret_keys)
-        except CannotDecrypt as problem:
-            result = AgentResult(None, str(problem))
+        except DecryptionError as problem:
+            result = FenceAgentResult(None, str(problem))
         else:
             inputs = agent_parameters(device, secrets, target.node, name, action)
             result = await self._agents.call(device.agent, inputs, float(device.timeout_s))
@@ -212,7 +212,7 @@ class FencingTask:
             try:
                 if (await self._store.commit(guards, writes)).succeeded:
                     return
-            except OutcomeUnknown:
+            except CommitOutcomeUnknown:
                 pass
             except StoreError as problem:
                 log.retry("fencing", detail=f"the result of a fence device could not be recorded: {problem}")

@@ -24,7 +24,7 @@ from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.group_data import GroupData, StoredValue, read_group_data
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import group_ownership_guards
-from quorate.ports.store import OutcomeUnknown
+from quorate.ports.store import CommitOutcomeUnknown
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_response, json_response
 
@@ -200,7 +200,7 @@ class GroupKeyValueHandler:
                 done = await self._context.store.commit(
                     (*guards, unchanged), [Put(key, record)], timeout_s=STORE_TIMEOUT_S
                 )
-            except OutcomeUnknown:
+            except CommitOutcomeUnknown:
                 continue  # the next read shows whether the write was applied
             if done.succeeded:
                 return ProgramAnswer(status=204, version=str(written.version))

@@ -16,7 +16,7 @@ from quorate.model.resources.properties import PropertyForm, PropertyValue, chec
 from quorate.model.resources.resource_type import DISK_HANDLE_KINDS
 from quorate.model.security.secret import Secret, resource_associated_data
 from quorate.model.security.secret_rule import substrings_to_mask
-from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
+from quorate.ports.secret_keys import DecryptionError, SecretKeys
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
@@ -155,7 +155,7 @@ class InstanceContext(Context):
                 secret,
                 resource_associated_data(self._instance.spec.resource_id, name),
             )
-        except CannotDecrypt as problem:
+        except DecryptionError as problem:
             raise CannotComeOnlineHere(f"secret property {name} cannot be read: {problem}") from problem
 
     @property
