@@ -30,7 +30,7 @@ from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.trial_cluster import FakeCluster
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.mounts import HostedMounts
+from quorate.resource_host.facilities.mounts import MountManager
 from quorate.runtime.clock import boot_time_s
 
 LAB = "bench"
@@ -102,9 +102,9 @@ def disk_ms(kind: str, how: str) -> float:
     return took_ms
 
 
-async def mounted(device: str, point: str, kind: str) -> HostedMounts:
+async def mounted(device: str, point: str, kind: str) -> MountManager:
     """Mount a file system as a resource host does."""
-    mounts = HostedMounts("bench", HandlesClient("bench", None), lambda: True, lambda _: None, FakeCluster({}).handle)
+    mounts = MountManager("bench", HandlesClient("bench", None), lambda: True, lambda _: None, FakeCluster({}).handle)
     await mounts.mount(device, point, kind, "")
     return mounts
 

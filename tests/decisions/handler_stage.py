@@ -20,10 +20,10 @@ class HandlerStage(Stage):
     def __init__(self) -> None:
         self.now = 0.0
         self.step = 0
-        self.resource = phases.HostedResource(phases.Intervals(5.0, 60.0, 180.0))
+        self.resource = phases.ResourceMachineState(phases.ResourceTimings(5.0, 60.0, 180.0))
 
     def timeouts(self, pending: str, looks: str, alive: str) -> Iterable[str]:
-        self.resource = phases.HostedResource(phases.Intervals(float(looks), float(alive), float(pending)))
+        self.resource = phases.ResourceMachineState(phases.ResourceTimings(float(looks), float(alive), float(pending)))
         return ()
 
     def handle_event(self, event: phases.Event) -> list[str]:
@@ -44,7 +44,7 @@ class HandlerStage(Stage):
                     found.append("calls offline")
                 case phases.CallTerminate():
                     found.append("calls terminate")
-                case phases.CallPoll(poll):
+                case phases.RunHealthCheck(poll):
                     found.append(f"calls {poll.value}")
         return found
 
@@ -59,17 +59,19 @@ class HandlerStage(Stage):
         return self.repeats()
 
     def repeats(self) -> Iterable[str]:
-        return self.handle_event(phases.Progress("still at it", self.step))
+        return self.handle_event(phases.ProgressReported("still at it", self.step))
 
     def returns(self, call: str) -> Iterable[str]:
-        return self.handle_event(phases.CallReturned(phases.Call(call)))
+        return self.handle_event(phases.CallReturned(phases.LifecycleMethod(call)))
 
     def raises(self, call: str) -> Iterable[str]:
         failed = ReportedState.FAILED if call == "online" else ReportedState.OFFLINE
-        return self.handle_event(phases.CallReturned(phases.Call(call), phases.LifecycleState(failed, "it raised")))
+        return self.handle_event(
+            phases.CallReturned(phases.LifecycleMethod(call), phases.LifecycleState(failed, "it raised"))
+        )
 
     def says(self, poll: str, answer: str) -> Iterable[str]:
-        return self.handle_event(phases.CheckReturned(phases.Poll(poll), answer == "yes"))
+        return self.handle_event(phases.CheckReturned(phases.HealthCheckKind(poll), answer == "yes"))
 
     def reports(self, kind: str) -> Iterable[str]:
         return self.handle_event(phases.FailureReported(FailureKind(kind), "from inside"))
@@ -81,7 +83,7 @@ class HandlerStage(Stage):
         return self.handle_event(phases.FailureCleared())
 
     def locks(self) -> Iterable[str]:
-        return self.handle_event(phases.Locked("a snapshot is made"))
+        return self.handle_event(phases.LockChanged("a snapshot is made"))
 
     def maintained(self, what: str) -> Iterable[str]:
         """`begins` or `ends`."""
@@ -89,7 +91,7 @@ class HandlerStage(Stage):
 
     def passes(self, amount: str, unit: str) -> Iterable[str]:
         end, found = self.now + seconds(amount, unit), []
-        while (due := state_machine.deadline(self.resource)) is not None and due <= end:
+        while (due := state_machine.next_tick_time(self.resource)) is not None and due <= end:
             self.now = due
             found += self.handle_event(phases.Tick())
         self.now = end

@@ -24,7 +24,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.scenario import Scenario, group_processes
 from quorate.lab.type_check.replicas import ClientCommands, FaultInjector, WriteLoad, inject_failures
 from quorate.model.base import decode, encode, replace
-from quorate.resource_host.lifecycle.state_machine import MIN_UPTIME_S
+from quorate.resource_host.lifecycle.state_machine import TRANSIENT_FAILURE_MIN_UPTIME_S
 from quorate.schema.objects import ReplicationView
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql", "pgbackrest")]
@@ -132,7 +132,7 @@ def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Sc
 def test_primary_stays_on_its_node_although_five_queries_are_killed(scenario: Scenario) -> None:
     FaultInjector(scenario, "db", random.Random(1)).wait_for_replicas()
     previous = primary_of(scenario)
-    kill = f"SELECT pg_sleep({MIN_UPTIME_S + 1}); COPY (SELECT) TO PROGRAM 'kill -9 \\$PPID'"
+    kill = f"SELECT pg_sleep({TRANSIENT_FAILURE_MIN_UPTIME_S + 1}); COPY (SELECT) TO PROGRAM 'kill -9 \\$PPID'"
     for _ in range(5):
         assert "connection to server was lost" in answer_of(scenario, previous, kill)
         scenario.wait_until(

@@ -17,7 +17,7 @@ from quorate.model.resources.health_check import (
     TcpCheck,
     parse_health_check,
 )
-from quorate.resource_host.lifecycle.health_check import PeriodicCheck, run_health_check
+from quorate.resource_host.lifecycle.health_check import PeriodicHealthCheck, run_health_check
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.memory import MemoryProcesses, World
@@ -59,10 +59,10 @@ def with_check(check: str, *, start_ms: int = 0, interval_ms: int = 1) -> Open:
 
 
 @asynccontextmanager
-async def repeating(spec: Open) -> AsyncIterator[tuple[PeriodicCheck, asyncio.Queue[HealthCheckResult | None]]]:
+async def repeating(spec: Open) -> AsyncIterator[tuple[PeriodicHealthCheck, asyncio.Queue[HealthCheckResult | None]]]:
     """Repeat the check of a resource that has just come online. Yield the check and what it reports."""
     results = asyncio.Queue[HealthCheckResult | None]()
-    check: PeriodicCheck = PeriodicCheck(lambda: results.put_nowait(check.result), OutageDetector())
+    check: PeriodicHealthCheck = PeriodicHealthCheck(lambda: results.put_nowait(check.result), OutageDetector())
     check.run(spec, MemoryProcesses(World()), boot_time_s())
     try:
         async with asyncio.timeout(TIMEOUT_S):

@@ -9,31 +9,31 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorate.resource_host.lifecycle.phases import (
-    Call,
     CallOffline,
     CallOnline,
-    CallPoll,
     CallReturned,
     CallTerminate,
     CheckReturned,
     Effect,
     Event,
     FailureReported,
-    HostedResource,
-    Intervals,
+    HealthCheckKind,
+    LifecycleMethod,
     LifecycleState,
     OfflineRequested,
     OnlineRequested,
     Phase,
-    Poll,
-    Progress,
+    ProgressReported,
+    ResourceMachineState,
+    ResourceTimings,
+    RunHealthCheck,
     TerminateRequested,
     Tick,
 )
-from quorate.resource_host.lifecycle.state_machine import awaited_call, deadline, step
+from quorate.resource_host.lifecycle.state_machine import awaited_call, next_tick_time, step
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
-NEW = HostedResource(Intervals(looks_alive_s=5, is_alive_s=60, pending_s=180))
+NEW = ResourceMachineState(ResourceTimings(looks_alive_s=5, is_alive_s=60, pending_s=180))
 ONLINE = OnlineRequested()
 OFFLINE = OfflineRequested(OfflineReason.REQUEST)
 WHY = LifecycleState(ReportedState.FAILED, "why", FailureKind.GENERAL)
@@ -51,8 +51,8 @@ DONE, FAILED = Return.WELL, Return.FAILING
 
 
 def play(
-    *events: Event | Return, resource: HostedResource = NEW, now_s: float = 0.0
-) -> tuple[HostedResource, list[Effect]]:
+    *events: Event | Return, resource: ResourceMachineState = NEW, now_s: float = 0.0
+) -> tuple[ResourceMachineState, list[Effect]]:
     effects: list[Effect] = []
     for event in events:
         if isinstance(event, Return):
@@ -72,12 +72,12 @@ def test_online_and_offline_requests_call_the_resource_type_once_each() -> None:
 
 def test_late_return_of_online_does_not_count_as_the_end_of_terminate() -> None:
     """Otherwise the resource would be reported as offline while it runs, and another node would start it too."""
-    resource, effects = play(ONLINE, TerminateRequested("stopped"), CallReturned(Call.ONLINE))
+    resource, effects = play(ONLINE, TerminateRequested("stopped"), CallReturned(LifecycleMethod.ONLINE))
     assert (resource.phase, resource.reported.state) == (Phase.TERMINATING, ReportedState.STOPPING)
     assert effects == [CallOnline(), CallTerminate()]
-    resource, _ = play(CallReturned(Call.OFFLINE, WHY), resource=resource)
+    resource, _ = play(CallReturned(LifecycleMethod.OFFLINE, WHY), resource=resource)
     assert resource.phase is Phase.TERMINATING
-    resource, _ = play(CallReturned(Call.TERMINATE), resource=resource)
+    resource, _ = play(CallReturned(LifecycleMethod.TERMINATE), resource=resource)
     assert resource.phase is Phase.OFFLINE
 
 
@@ -104,9 +104,9 @@ def test_online_request_during_a_stop_is_carried_out_afterwards() -> None:
 
 def test_start_or_stop_without_progress_is_terminated_after_its_time_limit() -> None:
     resource, _ = play(ONLINE)
-    assert deadline(resource) == 180
-    resource, _ = play(Progress("step"), resource=resource, now_s=100)
-    assert deadline(resource) == 280
+    assert next_tick_time(resource) == 180
+    resource, _ = play(ProgressReported("step"), resource=resource, now_s=100)
+    assert next_tick_time(resource) == 280
     resource, effects = play(Tick(), resource=resource, now_s=279)
     assert effects == []
     resource, effects = play(Tick(), resource=resource, now_s=280)
@@ -123,23 +123,23 @@ def test_progress_report_counts_only_while_a_resource_starts_or_stops() -> None:
     offline, (online, _) = NEW, play(ONLINE, DONE)
     ending, _ = play(TerminateRequested("x"), resource=online)
     for resource in (offline, online, ending):
-        assert step(resource, Progress("late"), 3.0) == (resource, ())
+        assert step(resource, ProgressReported("late"), 3.0) == (resource, ())
     for pending in (play(ONLINE)[0], play(OFFLINE, resource=online)[0]):
-        resource, _ = step(pending, Progress("at it"), 3.0)
+        resource, _ = step(pending, ProgressReported("at it"), 3.0)
         assert (resource.checkpoint, resource.reported.detail) == (pending.checkpoint + 1, "at it")
 
 
 def test_health_checks_never_overlap_and_a_failed_quick_check_starts_a_thorough_one() -> None:
     resource, _ = play(ONLINE, DONE)
     resource, effects = play(Tick(), Tick(), resource=resource, now_s=5)
-    assert effects == [CallPoll(Poll.LOOKS_ALIVE)]
-    resource, effects = play(CheckReturned(Poll.LOOKS_ALIVE, alive=False), resource=resource, now_s=5)
-    assert effects == [CallPoll(Poll.IS_ALIVE)]
-    resource, _ = play(CheckReturned(Poll.IS_ALIVE, alive=True), resource=resource, now_s=6)
-    assert deadline(resource) == 11
+    assert effects == [RunHealthCheck(HealthCheckKind.LOOKS_ALIVE)]
+    resource, effects = play(CheckReturned(HealthCheckKind.LOOKS_ALIVE, alive=False), resource=resource, now_s=5)
+    assert effects == [RunHealthCheck(HealthCheckKind.IS_ALIVE)]
+    resource, _ = play(CheckReturned(HealthCheckKind.IS_ALIVE, alive=True), resource=resource, now_s=6)
+    assert next_tick_time(resource) == 11
     resource, effects = play(Tick(), resource=resource, now_s=70)
-    assert effects == [CallPoll(Poll.IS_ALIVE)]
-    resource, _ = play(CheckReturned(Poll.IS_ALIVE, alive=False), DONE, resource=resource, now_s=71)
+    assert effects == [RunHealthCheck(HealthCheckKind.IS_ALIVE)]
+    resource, _ = play(CheckReturned(HealthCheckKind.IS_ALIVE, alive=False), DONE, resource=resource, now_s=71)
     assert resource.reported.state is ReportedState.FAILED
 
 
@@ -153,14 +153,14 @@ EVENTS = st.sampled_from(
         ONLINE,
         OFFLINE,
         TerminateRequested("end"),
-        *(CallReturned(call) for call in Call),
-        *(CallReturned(call, WHY) for call in Call),
-        Progress("p"),
+        *(CallReturned(call) for call in LifecycleMethod),
+        *(CallReturned(call, WHY) for call in LifecycleMethod),
+        ProgressReported("p"),
         GENERAL,
         FailureReported(FailureKind.EMBEDDED, "inside"),
-        CheckReturned(Poll.LOOKS_ALIVE, alive=False),
-        CheckReturned(Poll.IS_ALIVE, alive=False),
-        CheckReturned(Poll.IS_ALIVE, alive=True),
+        CheckReturned(HealthCheckKind.LOOKS_ALIVE, alive=False),
+        CheckReturned(HealthCheckKind.IS_ALIVE, alive=False),
+        CheckReturned(HealthCheckKind.IS_ALIVE, alive=True),
         Tick(),
     ]
 )

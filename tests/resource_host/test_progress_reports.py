@@ -25,9 +25,9 @@ def test_only_a_new_report_restarts_the_deadlock_timeout() -> None:
     calls, ends = CallTable(), []
     with calls.track("r", "terminate", 300.0):
         for report in (("copying", 1), ("copying", 1), ("copying", 2), ("checking", 2)):
-            before = calls.longest()
+            before = calls.longest_running()
             calls.renew("r", report)
-            after = calls.longest()
+            after = calls.longest_running()
             assert before is not None
             assert after is not None
             ends.append(after.deadline_s != before.deadline_s)

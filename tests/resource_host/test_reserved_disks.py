@@ -13,7 +13,7 @@ from servers.iscsi_target import OpenDisk, Target, running_target, write
 
 from quorate.adapters.scsi.commands import ScsiStatus
 from quorate.adapters.scsi.shared_disk import SharedDisk
-from quorate.resource_host.facilities.reservations import HostedReservations
+from quorate.resource_host.facilities.reservations import ScsiReservationManager
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, ReservedByOthers
 
@@ -51,7 +51,7 @@ class Node:
     ) -> None:
         self.session = target.path("node")
         disk = OpenDisk(self.session)
-        self.reservations = HostedReservations(resource_id, lease_is_valid, lambda _: None, lambda _: disk)
+        self.reservations = ScsiReservationManager(resource_id, lease_is_valid, lambda _: None, lambda _: disk)
 
     def can_write(self) -> bool:
         return write(self.session) == ScsiStatus.GOOD
@@ -97,7 +97,7 @@ async def test_disk_that_another_resource_has_reserved_is_refused(target: Target
 
 async def test_partition_is_not_reserved_and_stays_healthy(partition: str) -> None:
     """Its disk can have other partitions, which belong to other nodes."""
-    reservations = HostedReservations("data", lambda: True, lambda _: None)
+    reservations = ScsiReservationManager("data", lambda: True, lambda _: None)
     with pytest.raises(CannotReserve, match="is a partition"):
         await reservations.reserve(partition)
     assert await reservations.fault(partition) == ""
@@ -130,7 +130,7 @@ async def test_disk_that_fails_in_the_middle_of_a_takeover_is_not_used_and_the_k
     """CannotReserve would let the resource start, and a multipath disk accepts the writes of every path with a key."""
     target = MemoryTarget()
     previous, new = (OpenDisk(target.path(""), target.path("")) for _ in range(2))
-    await HostedReservations("data", lambda: True, lambda _: None, lambda _: previous).reserve(DISK)
+    await ScsiReservationManager("data", lambda: True, lambda _: None, lambda _: previous).reserve(DISK)
 
     def pull_cables_after_the_registration() -> None:
         for path in new.paths:
@@ -138,7 +138,7 @@ async def test_disk_that_fails_in_the_middle_of_a_takeover_is_not_used_and_the_k
 
     for path in new.paths:
         path.before = pull_cables_after_the_registration
-    reservations = HostedReservations("data", lambda: True, lambda _: None, lambda _: new)
+    reservations = ScsiReservationManager("data", lambda: True, lambda _: None, lambda _: new)
     with pytest.raises(HoldRefused, match="has failed while"):
         await reservations.reserve(DISK)
     for path in new.paths:

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.watchdog_thread import MAX_SLEEP_S, PING_INTERVAL_S, WatchdogThread
+from quorate.resource_host.watchdog_thread import EVENT_LOOP_PING_INTERVAL_S, MAX_CHECK_INTERVAL_S, WatchdogThread
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
@@ -70,7 +70,7 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
     assert watched.check(LONG_S) == [{"r", "s"}]
     for resource in ("r", "s"):
         watched.keeper.remove_resource(resource)
-    assert watched.keeper.check_lease(LONG_S + 1.0) == MAX_SLEEP_S
+    assert watched.keeper.check_lease(LONG_S + 1.0) == MAX_CHECK_INTERVAL_S
     watched.page.write(1, LONG_S + 60.0)
     watched.keeper.add_resource("s")
     assert watched.check(LONG_S + 1.0) == []
@@ -81,7 +81,7 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
 @pytest.mark.conformance("RM-05")
 def test_call_counts_as_hanging_as_soon_as_its_time_limit_is_over(watched: Watched) -> None:
     with watched.calls.track("r", "is_alive", 7.0):
-        call = watched.calls.longest()
+        call = watched.calls.longest_running()
         assert call is not None
         assert watched.keeper.find_hanging_call(call.since_s + 7.0) is None
         assert watched.keeper.find_hanging_call(call.since_s + 7.001) == call
@@ -92,9 +92,9 @@ def test_call_counts_as_hanging_as_soon_as_its_time_limit_is_over(watched: Watch
 def test_start_keeps_other_resources_waiting_no_longer_than_its_time_limit(watched: Watched, blocks: bool) -> None:
     """A start may take long, but not block the event loop. The limit counts from the first ping without an answer."""
     with watched.calls.track("r", "online", 7.0, pending=True):
-        call = watched.calls.longest()
+        call = watched.calls.longest_running()
         assert call is not None
-        pinged_s = call.since_s + PING_INTERVAL_S
+        pinged_s = call.since_s + EVENT_LOOP_PING_INTERVAL_S
         assert watched.keeper.find_hanging_call(pinged_s) is None
         assert watched.keeper.find_hanging_call(pinged_s + 7.0) is None
         if not blocks:

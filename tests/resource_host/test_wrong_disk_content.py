@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.resource_host.facilities.mounts import diagnose_content
+from quorate.resource_host.facilities.mounts import diagnose_file_system_type
 
 EXT2 = {1024: struct.pack("<II", 16, 2048), 1080: b"\x53\xef"}
 SWAP = {1024: struct.pack("<II", 1, 511), 4086: b"SWAPSPACE2"}
@@ -32,8 +32,8 @@ async def test_error_says_what_the_disk_has_and_what_helps(
     for place, data in content.items():
         disk[place : place + len(data)] = data
     (tmp_path / "disk").write_bytes(disk)
-    assert await diagnose_content(str(tmp_path / "disk"), wanted) == said
+    assert await diagnose_file_system_type(str(tmp_path / "disk"), wanted) == said
 
 
 async def test_disk_that_cannot_be_read_is_not_called_empty(tmp_path: Path) -> None:
-    assert await diagnose_content(str(tmp_path / "missing"), "ext4") == ""
+    assert await diagnose_file_system_type(str(tmp_path / "missing"), "ext4") == ""

@@ -15,7 +15,7 @@ from pathlib import Path
 from quorate.adapters.process.capabilities import UNNEEDED_CAPABILITIES
 from quorate.adapters.process.kernel import drop_capabilities
 from quorate.resource_host.pausable_loop import PausableLoop
-from quorate.resource_host.runner import Runner
+from quorate.resource_host.runner import ResourceHostRunner
 from quorate.resource_host.settings import HostSettings
 from quorate.wire.host_channel import EXIT_USAGE
 from quorate.wire.lease_page import BadLeasePage
@@ -73,7 +73,7 @@ async def _serve(settings: HostSettings) -> None:
     """Run the resource host, then exit without waiting for threads and tasks that resource types have left."""
     status = 0
     try:
-        runner = Runner(settings)
+        runner = ResourceHostRunner(settings)
         sys.stdout = sys.stderr = runner.known_secrets.masked_stderr()
         if not settings.stop:
             await runner.run()

@@ -20,10 +20,10 @@ RESPONSE_TIMEOUT_S: Final = 10.0
 """The response timeout. The daemon restarts in about two seconds."""
 RETRY_DELAY_S: Final = 0.1
 """The delay before a request is retried because the daemon is not ready to handle it."""
-LOCKS: Final = "/v1/locks"
+LOCKS_URL_PATH: Final = "/v1/locks"
 
 
-class DaemonRequests:
+class DaemonRequestForwarder:
     """Forwards API requests from resources' programs to the daemon, and resends them after a daemon restart.
 
     `send` sends a request to the newest daemon, and does nothing if none is connected.
@@ -35,10 +35,10 @@ class DaemonRequests:
 
     async def request(self, instance: Instance, request: ProgramRequest) -> ProgramAnswer:
         """Send a request to the daemon and return its response, or a 503 error if it does not respond in time."""
-        if instance.is_search:  # the resource does not run here, so the daemon would never respond
+        if instance.is_probe_only:  # the resource does not run here, so the daemon would never respond
             return error_response(503, error("program_service_silent"))
         reports, request_id = instance.reports, uuid.uuid4().hex
-        takes_lock = request.path.startswith(LOCKS)
+        takes_lock = request.path.startswith(LOCKS_URL_PATH)
         reports.uses_locks |= takes_lock
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(RESPONSE_TIMEOUT_S):
@@ -48,7 +48,9 @@ class DaemonRequests:
                     )
                     if response is not None:
                         if takes_lock and response.status == DONE.status:
-                            reports.record_lock(request.method, request.path.removeprefix(LOCKS).removeprefix("/"))
+                            reports.record_lock(
+                                request.method, request.path.removeprefix(LOCKS_URL_PATH).removeprefix("/")
+                            )
                         return response
                     await asyncio.sleep(RETRY_DELAY_S)
         return error_response(503, error("program_service_silent"))
@@ -67,7 +69,7 @@ class DaemonRequests:
 
         The response is not awaited. If no daemon is connected, the next one learns the current locks when it connects.
         """
-        request = ProgramRequest(method="DELETE", path=LOCKS)
+        request = ProgramRequest(method="DELETE", path=LOCKS_URL_PATH)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))
 
     def on_response(self, message: RequestAnswer) -> None:

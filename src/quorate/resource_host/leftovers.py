@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.start_markers import AgentAction, StartMarker, StartMarkers
+from quorate.resource_host.facilities.start_markers import AgentAction, StartMarker, StartMarkerStore
 from quorate.resource_host.type_code import safe_text
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
@@ -20,15 +20,15 @@ from quorate.runtime.threads import in_thread
 from quorate.wire import host_channel as channel
 from quorate.wire.handles import OtherHandle
 
-STOP_RETRY_S: Final = 2.0
+STOP_RETRY_INTERVAL_S: Final = 2.0
 MAX_CONCURRENT_STOPS: Final = 16
 """The maximum number of agents that stop concurrently after the lease has expired."""
 
-RunAgent = Callable[[channel.Open, AgentAction], Awaitable[str]]
+AgentRunner = Callable[[channel.Open, AgentAction], Awaitable[str]]
 """Runs an OCF agent action. Returns a description of the resource if it is active, else "". May raise anything."""
 
 
-class Leftovers:
+class StrayResourceCleaner:
     """Finds and stops OCF resources that were left running, as after a crash.
 
     `report` sends a message to the daemon.
@@ -36,9 +36,9 @@ class Leftovers:
 
     def __init__(
         self,
-        markers: StartMarkers,
+        markers: StartMarkerStore,
         handles: HandlesClient,
-        run_agent: RunAgent,
+        run_agent: AgentRunner,
         report: Callable[[channel.Report], None],
     ) -> None:
         self._markers = markers
@@ -68,8 +68,8 @@ class Leftovers:
     async def _stop(self, marker: StartMarker) -> None:
         resource_id = marker.spec.resource_id
         if found := await self._run_agent(marker.spec, "stop if found"):
-            words = f"it was left over on this node, and is stopped now: {found}"
-            self._report(channel.LogRecord(resource_id, "warning", words, boot_time_s()))
+            message = f"it was left over on this node, and is stopped now: {found}"
+            self._report(channel.LogRecord(resource_id, "warning", message, boot_time_s()))
         await self._handles.release(resource_id, OtherHandle(resource_id))
         self._markers.delete(resource_id)
 
@@ -116,7 +116,7 @@ class Leftovers:
                 break
             except Exception as problem:  # noqa: BLE001 - a type may raise anything
                 self._report_state(marker, channel.ReportedState.UNABLE_TO_STOP, safe_text(problem))
-            await asyncio.sleep(STOP_RETRY_S)
+            await asyncio.sleep(STOP_RETRY_INTERVAL_S)
         self._report_state(marker, channel.ReportedState.FAILED, "its resource host has exited")
         del self.stopping[marker.spec.resource_id]
 

@@ -19,11 +19,11 @@ from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.security.secret_mask import SecretMask
 from quorate.resource_host.facilities.address_table import AddressTable
-from quorate.resource_host.facilities.addresses import HostedAddresses
+from quorate.resource_host.facilities.addresses import VirtualIpManager
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.mounts import find_source
-from quorate.resource_host.facilities.units import HostedUnits
-from quorate.resource_host.type_code import call_type, safe_text
+from quorate.resource_host.facilities.mounts import resolve_mount_source
+from quorate.resource_host.facilities.units import SystemdUnitManager
+from quorate.resource_host.type_code import call_type_method, safe_text
 from quorate.resources import UnknownType, find_type
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
@@ -37,12 +37,12 @@ from quorate.sdk.memory import (
     World,
 )
 
-MAX_CHECKS: Final = 20
-MAX_TEXT_LENGTH: Final = 300
+MAX_REPORTED_CHECKS: Final = 20
+MAX_CHECK_MESSAGE_LENGTH: Final = 300
 
 
 class _ReadOnlyUnits(MemoryUnits):
-    def __init__(self, world: World, units: HostedUnits) -> None:
+    def __init__(self, world: World, units: SystemdUnitManager) -> None:
         super().__init__(world)
         self._units = units
 
@@ -62,7 +62,7 @@ class _ReadOnlyUnits(MemoryUnits):
 class _ReadOnlyMounts(MemoryMounts):
     @override
     async def find(self, name: str) -> str:
-        return await find_source(name)
+        return await resolve_mount_source(name)
 
 
 class _ReadOnlyContext(RecordingContext):
@@ -74,8 +74,8 @@ class _ReadOnlyContext(RecordingContext):
         world, handles = World(grants_holdings=False), HandlesClient("node check", None)
         table = AddressTable(None)
         table.neighbours = AddressProber(ignores_probes=True)  # all possible owners probe the address at the same time
-        self.addresses = HostedAddresses("", table, handles, lambda: False, self.log)
-        self.units = _ReadOnlyUnits(world, HostedUnits("", handles, lambda: False))
+        self.addresses = VirtualIpManager("", table, handles, lambda: False, self.log)
+        self.units = _ReadOnlyUnits(world, SystemdUnitManager("", handles, lambda: False))
         self.processes = MemoryProcesses(world)
         self.mounts = _ReadOnlyMounts(world)
         self.reservations = MemoryReservations(world)
@@ -86,21 +86,23 @@ class _ReadOnlyContext(RecordingContext):
 async def _run_checks(request: PreflightRequest) -> PreflightResult:
     try:
         kind = find_type(request.type)
-        checks = await call_type(kind(_ReadOnlyContext(request)).check_node)
+        checks = await call_type_method(kind(_ReadOnlyContext(request)).check_node)
         checks = (*checks, *path_checks(kind.manifest.properties, request.properties))
-        return PreflightResult(checks=tuple(map(_limited, checks[:MAX_CHECKS])))
+        return PreflightResult(checks=tuple(map(_truncate_check, checks[:MAX_REPORTED_CHECKS])))
     except UnknownType as problem:
-        return PreflightResult(unusable=_short(problem))
+        return PreflightResult(unusable=_truncate(problem))
     except Exception as problem:  # noqa: BLE001 - the code of the type can raise anything
-        return PreflightResult(unusable=_short(f"its check has failed: {safe_text(problem)}"))
+        return PreflightResult(unusable=_truncate(f"its check has failed: {safe_text(problem)}"))
 
 
-def _short(what: object) -> str:
-    return SecretMask().mask_and_truncate(safe_text(what), MAX_TEXT_LENGTH)  # a preflight check gets no secrets
+def _truncate(what: object) -> str:
+    return SecretMask().mask_and_truncate(
+        safe_text(what), MAX_CHECK_MESSAGE_LENGTH
+    )  # a preflight check gets no secrets
 
 
-def _limited(check: NodeCheck) -> NodeCheck:
-    return replace(check, words=_short(check.words), reason=_short(check.reason))
+def _truncate_check(check: NodeCheck) -> NodeCheck:
+    return replace(check, words=_truncate(check.words), reason=_truncate(check.reason))
 
 
 def main() -> None:

@@ -10,12 +10,12 @@ import math
 from collections import deque
 from typing import Final
 
-MIN_GAP_S: Final = 1.0
-MISSED_RENEWALS: Final = 3
-"""A gap between lease renewals is a network outage if it exceeds this many usual gaps, and `MIN_GAP_S`."""
-SAMPLES: Final = 9
+MIN_OUTAGE_GAP_S: Final = 1.0
+OUTAGE_MISSED_RENEWALS: Final = 3
+"""A gap between lease renewals is a network outage if it exceeds this many usual gaps, and `MIN_OUTAGE_GAP_S`."""
+RENEWAL_GAP_SAMPLE_COUNT: Final = 9
 """The usual gap between lease renewals is the median of this many recent ones."""
-RECOVERY_S: Final = 5.0
+OUTAGE_RECOVERY_GRACE_S: Final = 5.0
 """Extra seconds after a network outage for an election, a new iSCSI session, or a primary to drop its standbys."""
 
 
@@ -26,7 +26,7 @@ class OutageDetector:
     """
 
     def __init__(self) -> None:
-        self._gaps_s = deque([math.inf] * SAMPLES, SAMPLES)
+        self._gaps_s = deque([math.inf] * RENEWAL_GAP_SAMPLE_COUNT, RENEWAL_GAP_SAMPLE_COUNT)
         self._outage_gap_s = math.inf
         self._renewed_s = self._lease_until_s = 0.0
         self._recovered_s = self._deadline_s = -math.inf
@@ -36,12 +36,14 @@ class OutageDetector:
         gap_s, lease_s = now_s - self._renewed_s, self._lease_until_s - self._renewed_s
         if gap_s > self._outage_gap_s:
             if self._renewed_s > self._recovered_s:  # outages in quick succession share one deadline
-                self._deadline_s = self._renewed_s + 2 * lease_s + RECOVERY_S
+                self._deadline_s = self._renewed_s + 2 * lease_s + OUTAGE_RECOVERY_GRACE_S
             # TCP backs off exponentially, so a connection can stay stalled for as long again.
-            self._recovered_s = max(self._recovered_s, now_s + min(gap_s, lease_s) + RECOVERY_S)
+            self._recovered_s = max(self._recovered_s, now_s + min(gap_s, lease_s) + OUTAGE_RECOVERY_GRACE_S)
         if left_s and abs(now_s + left_s - self._lease_until_s) > 0.001:
             self._gaps_s.append(gap_s)
-            self._outage_gap_s = max(MIN_GAP_S, MISSED_RENEWALS * sorted(self._gaps_s)[SAMPLES // 2])
+            self._outage_gap_s = max(
+                MIN_OUTAGE_GAP_S, OUTAGE_MISSED_RENEWALS * sorted(self._gaps_s)[RENEWAL_GAP_SAMPLE_COUNT // 2]
+            )
             self._renewed_s, self._lease_until_s = now_s, now_s + left_s
 
     def may_have_affected(self, began_s: float) -> bool:

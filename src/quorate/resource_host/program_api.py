@@ -11,7 +11,7 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import FailureKind
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response, json_response
 
-FORWARDED_PREFIXES: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
+FORWARDED_PATH_PREFIXES: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
 """The path prefixes that the daemon handles."""
 
 
@@ -40,7 +40,7 @@ class ProgramApi:
                     instance.log(f"a program is ready: {request.text}")
                 reports.set_ready()
             case "PUT", "/v1/progress":
-                instance.handle_event(phases.Progress(request.text))
+                instance.handle_event(phases.ProgressReported(request.text))
             case "PUT", "/v1/failed":
                 reason = f"a program has reported a failure: {request.text or 'no reason given'}"
                 reports.set_failed(reason)
@@ -49,7 +49,7 @@ class ProgramApi:
                 await reports.wait_for_stop()
             case "PUT", "/v1/finished":
                 reports.set_finished()
-            case _, path if path.startswith(FORWARDED_PREFIXES):
+            case _, path if path.startswith(FORWARDED_PATH_PREFIXES):
                 return await self._forward(instance, request)
             case method, path:
                 return error_response(404, error("program_path_unknown", method=method, path=path))

@@ -1,6 +1,6 @@
 """Run a resource host, which receives the daemon's commands, runs resource types, and sends reports.
 
-`resource_host.server` receives the commands. `Runner` checks each command's fencing token, and rejects commands that
+`resource_host.server` receives the commands. `ResourceHostRunner` checks each command's fencing token, and rejects commands that
 are older than the newest one. Each resource has its own instance with a state machine. A resource host knows no groups,
 dependencies or policies: it executes commands as long as the lease is valid.
 
@@ -30,27 +30,27 @@ from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.ports.secret_keys import SecretKeys
-from quorate.resource_host.daemon_requests import DaemonRequests
+from quorate.resource_host.daemon_requests import DaemonRequestForwarder
 from quorate.resource_host.facilities.address_table import AddressTable
-from quorate.resource_host.facilities.addresses import HostedAddresses
+from quorate.resource_host.facilities.addresses import VirtualIpManager
 from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.mounts import HostedMounts
-from quorate.resource_host.facilities.processes import HostedProcesses
+from quorate.resource_host.facilities.mounts import MountManager
+from quorate.resource_host.facilities.processes import ProcessManager
 from quorate.resource_host.facilities.program_socket import ProgramSocket
-from quorate.resource_host.facilities.reservations import HostedReservations
-from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkers
-from quorate.resource_host.facilities.stored_values import HostedValues
-from quorate.resource_host.facilities.units import HostedUnits
-from quorate.resource_host.leftovers import Leftovers
+from quorate.resource_host.facilities.reservations import ScsiReservationManager
+from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkerStore
+from quorate.resource_host.facilities.stored_values import StoredValuesClient
+from quorate.resource_host.facilities.units import SystemdUnitManager
+from quorate.resource_host.leftovers import StrayResourceCleaner
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.lifecycle.instance import SEARCH_SUFFIX, Instance
+from quorate.resource_host.lifecycle.instance import PROBE_INSTANCE_ID_SUFFIX, Instance
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.program_api import ProgramApi
 from quorate.resource_host.secret_registry import SecretRegistry
-from quorate.resource_host.server import Connection, Server
+from quorate.resource_host.server import CommandConnection, CommandServer
 from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.type_code import safe_text
 from quorate.resource_host.type_limits import TypeLimits
@@ -66,14 +66,14 @@ from quorate.wire.handles import OtherHandle
 from quorate.wire.host_names import OWN_PREFIX
 from quorate.wire.lease_page import LeaseReader
 
-CLOSE_TIMEOUT_S: Final = 5.0
+RESOURCE_CLOSE_TIMEOUT_S: Final = 5.0
 """How long an exiting host waits for the resources that are being closed."""
 
 MIN_IMPORT_TIMEOUT_S: Final = 30.0
 """The minimum timeout for importing a resource type, which is slow on a busy machine."""
 
 
-class Runner:
+class ResourceHostRunner:
     """The main object of a resource host process: dispatches the daemon's commands to resources, and sends reports."""
 
     def __init__(self, settings: HostSettings) -> None:
@@ -90,9 +90,9 @@ class Runner:
         self._cleanups: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
         """The cleanup functions of each resource, in order. Programs come first, because they use file systems and
         addresses."""
-        self._reading = defaultdict[str, asyncio.Lock](asyncio.Lock)
+        self._metadata_locks = defaultdict[str, asyncio.Lock](asyncio.Lock)
         self._opening: dict[str, asyncio.Task[None]] = {}
-        self._waiting: dict[str, channel.Online] = {}
+        self._pending_starts: dict[str, channel.Online] = {}
         """The `Online` commands that wait for their resource's `open` to return. `inventory` must include them."""
         self._highest_tokens: dict[str, int] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -113,16 +113,16 @@ class Runner:
         self._addresses = AddressTable(settings.guard)
         self.outages = OutageDetector()
         self._watchdog_thread.periodic_calls += [self.outages.record_lease, self._addresses.refresh]
-        self._requests = DaemonRequests(
+        self._requests = DaemonRequestForwarder(
             lambda request: self._server.send_to_newest(request)  # noqa: PLW0108 - created below
         )
-        self._server = Server(
+        self._server = CommandServer(
             self.inventory, self._command, self._requests.on_connected, self.known_secrets.mask_report
         )
         self._sockets: dict[str, ProgramSocket] = {}
         """The socket of each resource through which its programs reach the cluster."""
-        self.start_notes = StartMarkers(settings.start_notes, settings.socket.parent, settings.name)
-        self._leftovers = Leftovers(self.start_notes, self._handles, self._run_agent, self._server.broadcast)
+        self.start_notes = StartMarkerStore(settings.start_notes, settings.socket.parent, settings.name)
+        self._leftovers = StrayResourceCleaner(self.start_notes, self._handles, self._run_agent, self._server.broadcast)
         self.secret_keys: SecretKeys = read_keyring_file(settings.secret_keys)
 
     async def run(self) -> None:
@@ -143,7 +143,7 @@ class Runner:
                 await instance.offline_event.wait()
                 await instance.terminate_standby()
             if self._tasks:  # the daemon stops a deleted resource's host while its type still cleans up
-                await asyncio.wait(self._tasks, timeout=CLOSE_TIMEOUT_S)
+                await asyncio.wait(self._tasks, timeout=RESOURCE_CLOSE_TIMEOUT_S)
         finally:
             self._launcher.close()
             self._watchdog_thread.stop()
@@ -172,7 +172,7 @@ class Runner:
                 *self._leftovers.stopping.values(),
                 *(
                     _waiting_state(command)
-                    for command in self._waiting.values()
+                    for command in self._pending_starts.values()
                     if command.resource_id not in {*self._instances, *self._leftovers.stopping}
                 ),
             ),
@@ -191,7 +191,9 @@ class Runner:
 
     def log(self, resource_id: str, level: LogLevel, text: str) -> None:
         """Send a line to the cluster log."""
-        self._server.broadcast(channel.LogRecord(resource_id.removesuffix(SEARCH_SUFFIX), level, text, boot_time_s()))
+        self._server.broadcast(
+            channel.LogRecord(resource_id.removesuffix(PROBE_INSTANCE_ID_SUFFIX), level, text, boot_time_s())
+        )
 
     def set_active(self, resource_id: str, *, active: bool) -> None:
         """Tell the watchdog thread whether the resource must be terminated when the lease expires."""
@@ -232,7 +234,7 @@ class Runner:
         def log_output(line: str) -> None:
             self.log(resource_id, "info", line)
 
-        processes = HostedProcesses(
+        processes = ProcessManager(
             resource_id,
             self._launcher,
             self._handles,
@@ -243,12 +245,12 @@ class Runner:
             lambda: self.known_secrets.mask_of(instance.spec.resource_id).parts,
         )
         on_wait = instance.report_network_wait
-        addresses = HostedAddresses(
+        addresses = VirtualIpManager(
             resource_id, self._addresses, self._handles, lease_is_valid, log_output, on_wait, self.outages
         )
-        units = HostedUnits(resource_id, self._handles, lease_is_valid)
+        units = SystemdUnitManager(resource_id, self._handles, lease_is_valid)
         send_request = functools.partial(self._requests.request, instance)
-        mounts = HostedMounts(
+        mounts = MountManager(
             resource_id,
             self._handles,
             lease_is_valid,
@@ -257,10 +259,17 @@ class Runner:
             instance.report_disk_hang,
             self.outages,
         )
-        self._cleanups[resource_id] = (processes.kill_all, units.kill_all, mounts.cut_all, addresses.remove_all)
-        reservations = HostedReservations(resource_id, lease_is_valid, log_output)
+        self._cleanups[resource_id] = (
+            processes.kill_all,
+            units.kill_all,
+            mounts.force_unmount_all,
+            addresses.remove_all,
+        )
+        reservations = ScsiReservationManager(resource_id, lease_is_valid, log_output)
         authority = DerivedCa(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
-        return Facilities(processes, addresses, units, mounts, reservations, HostedValues(send_request), authority)
+        return Facilities(
+            processes, addresses, units, mounts, reservations, StoredValuesClient(send_request), authority
+        )
 
     def handle_resume(self) -> None:
         """After a freeze, terminate the resources that the sentinel has killed, so they are not reported as failed."""
@@ -277,7 +286,7 @@ class Runner:
         for end in self._cleanups[resource_id]:
             await end()
 
-    def _command(self, command: channel.Command, connection: Connection) -> None:
+    def _command(self, command: channel.Command, connection: CommandConnection) -> None:
         self.handle_resume()
         match command:
             case channel.Inventory():
@@ -307,10 +316,10 @@ class Runner:
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def _respond(self, connection: Connection, resource_id: str, response: channel.ControlAnswer) -> None:
+    def _respond(self, connection: CommandConnection, resource_id: str, response: channel.ControlAnswer) -> None:
         connection.send(self.known_secrets.mask_response(resource_id, response))
 
-    def _search(self, command: channel.Search, connection: Connection) -> None:
+    def _search(self, command: channel.Search, connection: CommandConnection) -> None:
         instance = self._instances.get(command.resource_id)
         runs = instance is not None and instance.resource.phase is not phases.Phase.OFFLINE
         if runs or command.resource_id in self._opening or not self._watchdog_thread.lease_is_valid():
@@ -330,7 +339,7 @@ class Runner:
         """Run an OCF agent action in a temporary `Instance`, because `spec` may not be the current one."""
         kind = await in_thread(find_type, spec.type_name)
         properties = resolve_properties(kind.manifest, spec.properties, spec.secrets)
-        instance = Instance(spec, kind, properties, self, is_search=True)
+        instance = Instance(spec, kind, properties, self, is_probe_only=True)
         try:
             return await instance.search(action)
         finally:
@@ -358,7 +367,7 @@ class Runner:
     def _close(self, command: channel.Close) -> None:
         opening = self._opening.get(command.resource_id)
         if opening is not None:
-            self._waiting.pop(command.resource_id, None)
+            self._pending_starts.pop(command.resource_id, None)
             opening.add_done_callback(lambda _: self._close(command))
             return
         instance = self._instances.pop(command.resource_id, None)
@@ -371,10 +380,10 @@ class Runner:
         opening = self._opening.get(resource_id)
         if opening is not None:
             if isinstance(command, channel.Online):
-                self._waiting[resource_id] = command
+                self._pending_starts[resource_id] = command
             opening.add_done_callback(lambda _: self._change_state(command))
             return
-        self._waiting.pop(resource_id, None)
+        self._pending_starts.pop(resource_id, None)
         highest = self._highest_tokens.get(resource_id, 0)
         if command.token < highest:
             self._refuse(
@@ -451,7 +460,9 @@ class Runner:
     async def _read_and_open(self, command: channel.Open) -> None:
         """Read an agent's metadata in a thread, so that a slow agent delays no other resource."""
         try:
-            async with self._reading[command.type_name]:  # the first result is cached for all resources of the agent
+            async with self._metadata_locks[
+                command.type_name
+            ]:  # the first result is cached for all resources of the agent
                 await in_thread(find_type, command.type_name)
         except UnknownType as problem:
             self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, safe_text(problem))

@@ -22,13 +22,13 @@ from quorate.wire import host_channel as channel
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-KEPT_VALUES: Final = 4
+MAX_MASKED_VALUES_PER_SECRET: Final = 4
 """How many values of one property are masked. A program can still be using a previous value."""
 MAX_LOG_LENGTH: Final = 500
 """The maximum length of a log line from a resource type, in characters (behaviours 04 §4)."""
 MAX_DETAIL_LENGTH: Final = 2000
 """The maximum length of a resource's status detail, in characters."""
-_NOTHING: Final = SecretMask()
+_EMPTY_MASK: Final = SecretMask()
 
 
 class SecretRegistry:
@@ -43,7 +43,7 @@ class SecretRegistry:
         properties = self._values.setdefault(strip_instance_suffix(resource_id), {})
         previous = properties.get(name, [])
         if parts not in previous:
-            properties[name] = [*previous, parts][-KEPT_VALUES:]
+            properties[name] = [*previous, parts][-MAX_MASKED_VALUES_PER_SECRET:]
             self._masks[strip_instance_suffix(resource_id)] = SecretMask(
                 part for values in properties.values() for value in values for part in value
             )
@@ -55,7 +55,7 @@ class SecretRegistry:
 
     def mask_of(self, resource_id: str) -> SecretMask:
         """Return the filter that masks one resource's secrets. All instances of a cloned resource share it."""
-        return self._masks.get(strip_instance_suffix(resource_id), _NOTHING)
+        return self._masks.get(strip_instance_suffix(resource_id), _EMPTY_MASK)
 
     def mask_all(self, text: str) -> str:
         """Return `text` with the secrets of all resources masked. Only root may see the result."""

@@ -1,7 +1,7 @@
 """The socket server through which the daemon sends commands to a resource host, and receives its reports.
 
 On each new connection, the resource host first sends the states of all its resources. It closes a connection if the
-daemon violates the protocol, or if the write buffer exceeds `MAX_BACKLOG_BYTES`. A daemon that reconnects gets all
+daemon violates the protocol, or if the write buffer exceeds `MAX_WRITE_BUFFER_BYTES`. A daemon that reconnects gets all
 states again.
 """
 
@@ -19,16 +19,16 @@ from typing import Final
 from quorate.runtime.overriding import override
 from quorate.wire.host_channel import BadFrame, Command, InventoryReport, Report, command_decoder, encode
 
-MAX_BACKLOG_BYTES: Final = 4 << 20
+MAX_WRITE_BUFFER_BYTES: Final = 4 << 20
 """The maximum write buffer size for one daemon.
 
 4 MiB hold several thousand states, so a daemon that is this far behind has hung."""
 
 
-class Connection(asyncio.Protocol):
+class CommandConnection(asyncio.Protocol):
     """Receives the commands of one daemon, and sends reports to it."""
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, server: CommandServer) -> None:
         self._server = server
         self._decoder = command_decoder()
         self._transport: asyncio.Transport | None = None
@@ -52,7 +52,7 @@ class Connection(asyncio.Protocol):
         try:
             commands = self._decoder.feed(data)
         except BadFrame:
-            self.drop()
+            self.abort()
             return
         for command in commands:
             self._server.on_command(command, self)
@@ -62,27 +62,27 @@ class Connection(asyncio.Protocol):
         if self._transport is None:
             return
         self._transport.write(encode(self._server.mask_secrets(report)))
-        if self._transport.get_write_buffer_size() > MAX_BACKLOG_BYTES:
-            self.drop()
+        if self._transport.get_write_buffer_size() > MAX_WRITE_BUFFER_BYTES:
+            self.abort()
 
     def close(self) -> None:
         """Close the connection after flushing all buffered reports."""
         if self._transport is not None:
             self._transport.close()
 
-    def drop(self) -> None:
+    def abort(self) -> None:
         """Abort the connection. Buffered reports are lost."""
         if self._transport is not None:
             self._transport.abort()
 
 
-class Server:
+class CommandServer:
     """Accepts the daemon's connections to one resource host."""
 
     def __init__(
         self,
         inventory: Callable[[], InventoryReport],
-        on_command: Callable[[Command, Connection], None],
+        on_command: Callable[[Command, CommandConnection], None],
         on_connected: Callable[[], None],
         mask_secrets: Callable[[Report], Report],
     ) -> None:
@@ -90,7 +90,7 @@ class Server:
         self.inventory = inventory
         self.on_command = on_command
         self.on_connected = on_connected
-        self.connections: dict[Connection, None] = {}
+        self.connections: dict[CommandConnection, None] = {}
         """The connections, oldest first."""
         self._listener: asyncio.Server | None = None
         self._inode = 0
@@ -111,7 +111,7 @@ class Server:
         before = os.umask(0o177)
         try:
             loop = asyncio.get_running_loop()
-            self._listener = await loop.create_unix_server(lambda: Connection(self), path)
+            self._listener = await loop.create_unix_server(lambda: CommandConnection(self), path)
             self._inode = _inode(path)
         finally:
             os.umask(before)

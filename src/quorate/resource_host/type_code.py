@@ -14,9 +14,9 @@ from quorate.model.text.formatting import without_error_codes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
-Result = TypeVar("Result")
+ResultT = TypeVar("Result")
 
-MAX_UNMASKED_LENGTH: Final = 100_000
+MAX_REPORTED_TEXT_LENGTH: Final = 100_000
 """The maximum length of a text from a resource type. It is truncated further after its secrets are masked."""
 
 
@@ -31,7 +31,7 @@ class WrappedBaseException(Exception):
         return repr(self.__cause__)
 
 
-async def call_type(call: Callable[[], Awaitable[Result]]) -> Result:
+async def call_type_method(call: Callable[[], Awaitable[ResultT]]) -> ResultT:
     """Call a method of a resource type, wrapping SystemExit and similar exceptions in WrappedBaseException.
 
     CancelledError propagates only if the resource host canceled the call. A type can also raise it by mistake, for
@@ -57,7 +57,7 @@ def safe_text(what: object) -> str:
         text = str(what) or (repr(what) if isinstance(what, BaseException) else "")
     except Exception:  # noqa: BLE001 - the function __str__ of a resource type can raise anything
         text = type(what).__name__
-    return without_error_codes(text)[:MAX_UNMASKED_LENGTH].encode(errors="replace").decode()
+    return without_error_codes(text)[:MAX_REPORTED_TEXT_LENGTH].encode(errors="replace").decode()
 
 
 class RateLimiter:

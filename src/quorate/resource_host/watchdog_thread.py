@@ -1,7 +1,7 @@
 """The watchdog thread, which makes the resource host exit if its event loop hangs.
 
 The thread monitors the lease page (design §2(a)), the running calls, and the event loop itself (behaviours 04 §1.1). It
-checks them when the lease expires, and at least every `MAX_SLEEP_S` while a resource runs.
+checks them when the lease expires, and at least every `MAX_CHECK_INTERVAL_S` while a resource runs.
 
 When the lease expires, the sentinel has a moment to freeze this process. After that, the thread tells the event loop to
 terminate all resources that were started under that lease. If one is still running after the timeout on the lease page,
@@ -33,17 +33,17 @@ from quorate.runtime.clock import boot_time_s, running_time_s
 from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_EXPIRED
 from quorate.wire.lease_page import LeaseReader
 
-MAX_SLEEP_S: Final = 0.05
+MAX_CHECK_INTERVAL_S: Final = 0.05
 """The maximum interval between two checks of the watchdog thread.
 
 The thread cannot sleep until the lease expires, because the lease may be revoked earlier. A sleep also lasts longer
 if the machine is suspended."""
 
-IDLE_SLEEP_S: Final = 1.0
+IDLE_CHECK_INTERVAL_S: Final = 1.0
 """The interval between checks while no resource runs. Only call timeouts need checking then."""
 
-FREEZING_CHECK_S: Final = 0.001
-PING_INTERVAL_S: Final = 0.5
+FREEZE_POLL_INTERVAL_S: Final = 0.001
+EVENT_LOOP_PING_INTERVAL_S: Final = 0.5
 
 
 class WatchdogThread:
@@ -76,12 +76,12 @@ class WatchdogThread:
         """Callbacks that the watchdog thread runs at each check, with the current time and the remaining lease time.
 
         They must be quick, because the thread checks nothing while they run."""
-        self._lease_left_s = MAX_SLEEP_S
+        self._lease_left_s = MAX_CHECK_INTERVAL_S
         self._expired: frozenset[str] = frozenset()
         self._expired_since_s = 0.0
         self._ping_sent_s: float | None = None
         self._pong_s = running_time_s()
-        self.idle_sleep_s = IDLE_SLEEP_S
+        self.idle_sleep_s = IDLE_CHECK_INTERVAL_S
         self._stops = False
         self._woken = threading.Event()
         self._thread = threading.Thread(target=self._run, name="watchdog", daemon=True)  # noqa: TID251 - a guard
@@ -102,7 +102,7 @@ class WatchdogThread:
             now_s, lease = boot_time_s(), self._lease.read()
             if not lease.lease_until_s <= now_s < lease.lease_until_s + lease.freezing_s:
                 return lease.is_valid_at(now_s)
-            time.sleep(FREEZING_CHECK_S)  # a refusal would be a failure, although the resource may only be frozen
+            time.sleep(FREEZE_POLL_INTERVAL_S)  # a refusal would be a failure, although the resource may only be frozen
         return True
 
     def add_resource(self, resource_id: str) -> None:
@@ -120,9 +120,9 @@ class WatchdogThread:
     def _run(self) -> None:
         while not self._stops:
             now_s = boot_time_s()
-            sleep_s = min(MAX_SLEEP_S, self.check_lease(now_s))
+            sleep_s = min(MAX_CHECK_INTERVAL_S, self.check_lease(now_s))
             if (hanging_call := self.find_hanging_call(running_time_s())) is not None:
-                self._deadlock(hanging_call, running_time_s())
+                self._exit_on_deadlock(hanging_call, running_time_s())
             for periodic_call in self.periodic_calls:
                 periodic_call(now_s, self._lease_left_s)
             if self._started_under:
@@ -136,7 +136,7 @@ class WatchdogThread:
         Exits the process if they do not stop in time.
         """
         if self._lease is None:
-            return MAX_SLEEP_S
+            return MAX_CHECK_INTERVAL_S
         lease = self._lease.read()
         started = self._started_under.copy()
         # Each resource belongs to the incarnation under which it was started. When a new incarnation begins, no
@@ -149,7 +149,7 @@ class WatchdogThread:
         self._lease_left_s = 0.0 if expired else max(0.0, lease.lease_until_s - now_s)
         if not expired:
             self._expired = expired
-            return max(waits_s, 0.001) if started else MAX_SLEEP_S
+            return max(waits_s, 0.001) if started else MAX_CHECK_INTERVAL_S
         if not self._expired:
             self._expired_since_s = now_s - lease.freezing_s
         if expired - self._expired:
@@ -166,11 +166,11 @@ class WatchdogThread:
 
     def find_hanging_call(self, now_s: float) -> RunningCall | None:
         """Return the call that has timed out or blocks the event loop, or None if there is none."""
-        return self._calls.overdue(now_s) or self._check_loop(now_s)
+        return self._calls.find_overdue(now_s) or self._check_loop(now_s)
 
     def _check_loop(self, now_s: float) -> RunningCall | None:
         if self._ping_sent_s is None:
-            if now_s >= self._pong_s + PING_INTERVAL_S:
+            if now_s >= self._pong_s + EVENT_LOOP_PING_INTERVAL_S:
                 self._ping_sent_s = now_s
                 self._call_in_loop(self._pong)
             return None
@@ -180,7 +180,7 @@ class WatchdogThread:
         no_call = RunningCall(
             " ".join(self._calls.timeouts_s), "a task or callback", self._ping_sent_s, timeout_s, None
         )
-        return self._calls.longest() or no_call
+        return self._calls.longest_running() or no_call
 
     def _pong(self) -> None:
         self._pong_s = running_time_s()
@@ -192,7 +192,7 @@ class WatchdogThread:
         except RuntimeError:
             self._stops = True  # the loop is closed, because the host is exiting
 
-    def _deadlock(self, hanging_call: RunningCall, now_s: float) -> None:
+    def _exit_on_deadlock(self, hanging_call: RunningCall, now_s: float) -> None:
         lasted_s = round(now_s - hanging_call.since_s, 3)
         named = {"resource_id": hanging_call.resource_id, "call": hanging_call.call, "lasted_s": lasted_s}
 

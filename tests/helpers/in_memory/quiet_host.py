@@ -8,7 +8,7 @@ from pathlib import Path
 from quorate.adapters import encryption
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.facilities.bundle import Facilities
-from quorate.resource_host.facilities.start_markers import StartMarkers
+from quorate.resource_host.facilities.start_markers import StartMarkerStore
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import Instance, ResourceHost
 from quorate.resource_host.outages import OutageDetector
@@ -40,7 +40,7 @@ class QuietHost(ResourceHost):
         self.reports: list[State] = []
         self.replicas: list[ReplicaReport] = []
         self.replica_directory = Path("/nowhere")
-        self.start_notes = StartMarkers(Path("/nowhere"), Path("/nowhere"), "quiet")
+        self.start_notes = StartMarkerStore(Path("/nowhere"), Path("/nowhere"), "quiet")
         self.logged: list[tuple[str, str]] = []
         self.moved = asyncio.Event()
 

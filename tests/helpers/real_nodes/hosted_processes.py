@@ -10,7 +10,7 @@ from typing import NoReturn
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.processes import HostedProcesses
+from quorate.resource_host.facilities.processes import ProcessManager
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
@@ -26,7 +26,7 @@ def hosted_processes(
     log: Callable[[str], None] = lambda _: None,
     answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]] = _refuse,
     environment: Mapping[str, str] = MappingProxyType({}),
-) -> Iterator[HostedProcesses]:
+) -> Iterator[ProcessManager]:
     """Offer the facility with a valid lease, until the end of the block. `sentinel` is the socket of a sentinel.
 
     `log` gets the lines that the programs print. `answer` answers their requests to the cluster. `environment` has
@@ -35,7 +35,7 @@ def hosted_processes(
     launcher, handles = Launcher(), HandlesClient("test", sentinel)
     socket = ProgramSocket(directory / "socket", answer)
     try:
-        yield HostedProcesses(
+        yield ProcessManager(
             "r",
             launcher,
             handles,

@@ -16,7 +16,7 @@ from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.sentinel.agent_stop import AgentStopper
 from quorate.node.sentinel.handles import HandleRegistry
-from quorate.resource_host.facilities.start_markers import StartMarkers
+from quorate.resource_host.facilities.start_markers import StartMarkerStore
 from quorate.resources.ocf.metadata import ROOT
 from quorate.wire.handles import OtherHandle
 from quorate.wire.host_channel import Open
@@ -46,7 +46,7 @@ class Node:
         (self.directory / "change").touch()
         (self.directory / "stop").write_text(stop)
         spec = Open("r", type_name, "link", {"at": str(self.directory)}, may_use_disk=False)
-        notes = StartMarkers(self.paths.start_markers, self.paths.hosts, "shared")
+        notes = StartMarkerStore(self.paths.start_markers, self.paths.hosts, "shared")
         notes.write(spec, 1, changes_more=True)
         notes.update(replace(spec, may_use_disk=may_use_disk), set())  # the disk is added later, and removed again
         notes.update(replace(spec, properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"})

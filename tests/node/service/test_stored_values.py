@@ -23,7 +23,7 @@ from quorate.model.resources.group_data import MAX_VALUE_BYTES
 from quorate.model.resources.job_runs import JobRun, JobRuns, job_runs_key
 from quorate.model.resources.replication import ReplicationRecord
 from quorate.node.service.program_requests import ProgramRequestHandler
-from quorate.resource_host.facilities.stored_values import HostedValues
+from quorate.resource_host.facilities.stored_values import StoredValuesClient
 from quorate.schema.resources import NewCheckpoint
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
@@ -48,8 +48,8 @@ class Owner:
         assert answer is not None
         return answer
 
-    def values(self, resource: str) -> HostedValues:
-        return HostedValues(lambda request: self.ask(resource, request))
+    def values(self, resource: str) -> StoredValuesClient:
+        return StoredValuesClient(lambda request: self.ask(resource, request))
 
     async def program(self, resource: str, method: str, name: str, body: bytes = b"") -> ProgramAnswer:
         """Send a request as a resource host passes it on for a program."""

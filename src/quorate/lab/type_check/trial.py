@@ -28,7 +28,7 @@ from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import KERNEL_ENFORCED_HANDLE_KINDS, resolve_properties, secret_values
-from quorate.resource_host.facilities.address_table import RENEW_INTERVAL_S
+from quorate.resource_host.facilities.address_table import LIFETIME_RENEW_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.loading.custom_types import load_from
 from quorate.runtime.clock import boot_time_s
@@ -330,7 +330,7 @@ class ConformanceTest:
             self._context.has_lease = False  # the type's tasks would die with its host, so they may start nothing
             await self._context.processes.kill_all()
             await self._context.units.kill_all()
-            await self._context.mounts.cut_all()
+            await self._context.mounts.force_unmount_all()
             await self._context.addresses.remove_all()
 
     async def _find_leftovers(self) -> list[MachineItem]:
@@ -345,9 +345,9 @@ class ConformanceTest:
     async def refresh_addresses(self) -> None:
         """Keep extending the lifetimes of addresses, as a resource host's watchdog thread does."""
         while True:
-            await asyncio.sleep(RENEW_INTERVAL_S / 2)
+            await asyncio.sleep(LIFETIME_RENEW_INTERVAL_S / 2)
             if self._context is not None:
-                self._context.address_table.refresh(boot_time_s(), RENEW_INTERVAL_S)
+                self._context.address_table.refresh(boot_time_s(), LIFETIME_RENEW_INTERVAL_S)
 
 
 def _invalid_value(definition: PropertyDefinition) -> PropertyValue:

@@ -14,7 +14,7 @@ from quorate.model.problems import error
 from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.service.pacemaker_status import pacemaker_status
-from quorate.resource_host.lifecycle.program_reports import ProgramReports
+from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response, json_response
 
 NODE_NAME: Final = "node1"
@@ -27,7 +27,7 @@ class FakeCluster:
     """A fake one-node cluster that serves the API calls of the programs of the resource under test."""
 
     def __init__(self, properties: Mapping[str, PropertyValue]) -> None:
-        self.reports = ProgramReports()
+        self.reports = ProgramStatusTracker()
         self._properties = properties
         self._stored: dict[tuple[str, ...], ProgramAnswer] = {}
 

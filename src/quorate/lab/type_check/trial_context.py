@@ -13,15 +13,15 @@ from quorate.files.key_names import HEARTBEAT_KEY_BYTES
 from quorate.lab.type_check.trial_cluster import NODE_NAME, FakeCluster
 from quorate.model.resources.properties import PropertyValue
 from quorate.resource_host.facilities.address_table import AddressTable
-from quorate.resource_host.facilities.addresses import HostedAddresses
+from quorate.resource_host.facilities.addresses import VirtualIpManager
 from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.mounts import HostedMounts
-from quorate.resource_host.facilities.processes import HostedProcesses
+from quorate.resource_host.facilities.mounts import MountManager
+from quorate.resource_host.facilities.processes import ProcessManager
 from quorate.resource_host.facilities.program_socket import ProgramSocket
-from quorate.resource_host.facilities.reservations import HostedReservations
-from quorate.resource_host.facilities.stored_values import HostedValues
-from quorate.resource_host.facilities.units import HostedUnits
+from quorate.resource_host.facilities.reservations import ScsiReservationManager
+from quorate.resource_host.facilities.stored_values import StoredValuesClient
+from quorate.resource_host.facilities.units import SystemdUnitManager
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import RecordingContext
 
@@ -42,7 +42,7 @@ class LabContext(RecordingContext):
         environment["QUORATE_NODE"] = NODE_NAME
         self._cluster = FakeCluster(properties)
         self.socket = ProgramSocket(Path("/run/quorate/trial.sock"), self._cluster.handle)
-        self.processes = HostedProcesses(
+        self.processes = ProcessManager(
             self.resource_id,
             launcher,
             handles,
@@ -52,15 +52,15 @@ class LabContext(RecordingContext):
             self.socket,
         )
         self.address_table = AddressTable(None)
-        self.addresses = HostedAddresses(self.resource_id, self.address_table, handles, self._lease_is_valid, self.log)
-        self.units = HostedUnits(self.resource_id, handles, self._lease_is_valid)
-        self.mounts = HostedMounts(
+        self.addresses = VirtualIpManager(self.resource_id, self.address_table, handles, self._lease_is_valid, self.log)
+        self.units = SystemdUnitManager(self.resource_id, handles, self._lease_is_valid)
+        self.mounts = MountManager(
             self.resource_id, handles, self._lease_is_valid, self.lines.append, self._cluster.handle
         )
-        self.stored_values = HostedValues(self._cluster.handle)
+        self.stored_values = StoredValuesClient(self._cluster.handle)
         key = os.urandom(HEARTBEAT_KEY_BYTES)
         self.authority = DerivedCa(self.resource_id, NODE_NAME, lambda: key)
-        self.reservations = HostedReservations(self.resource_id, self._lease_is_valid, self.lines.append)
+        self.reservations = ScsiReservationManager(self.resource_id, self._lease_is_valid, self.lines.append)
 
     def _lease_is_valid(self) -> bool:
         return self.has_lease

@@ -30,10 +30,10 @@ from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.lease_page import address_lifetime_s
 
-RENEW_INTERVAL_S: Final = 2.0
+LIFETIME_RENEW_INTERVAL_S: Final = 2.0
 MIN_CACHE_TTL_S: Final = 0.2
 """The minimum TTL of the cached interfaces and addresses."""
-MAX_RELOAD_SHARE: Final = 0.05
+MAX_RELOAD_DUTY_CYCLE: Final = 0.05
 """The maximum fraction of time spent reloading the interface cache, which is slow with hundreds of addresses."""
 
 
@@ -88,7 +88,7 @@ class AddressTable:
             with self._lock:
                 self._links, self._cached = self._routes().links(), dict.fromkeys(self._routes().addresses())
             ended_s = boot_time_s()
-            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / MAX_RELOAD_SHARE)
+            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / MAX_RELOAD_DUTY_CYCLE)
 
     def is_present(self, address: InterfaceAddress) -> bool:
         """Return True if this node has the address on this interface."""
@@ -135,7 +135,7 @@ class AddressTable:
     def refresh(self, now_s: float, lease_left_s: float) -> None:
         """Renew the lifetimes of the addresses if the lease is valid. The watchdog thread calls this periodically."""
         self._lifetime_s = int(address_lifetime_s(lease_left_s))
-        if not lease_left_s or not self._held or now_s < self._renewed_s + RENEW_INTERVAL_S:
+        if not lease_left_s or not self._held or now_s < self._renewed_s + LIFETIME_RENEW_INTERVAL_S:
             return
         self._renewed_s = now_s
         with self._lock:

@@ -42,10 +42,10 @@ RESTORE_DELAY_S: Final = 0.1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Watch:
+class _RestoreInfo:
     on_loss: Callable[[str], None]
     wait_s: float
-    has_own_address: bool
+    has_node_address: bool
     """True if the interface had one of the node's own addresses in the same subnet.
 
     That address must come back first. Otherwise the node would use the virtual IP for its own connections."""
@@ -53,7 +53,7 @@ class _Watch:
     """The routes that had the address as their source at its last health check. The kernel deletes them with it."""
 
 
-class HostedAddresses(Addresses):
+class VirtualIpManager(Addresses):
     """Adds and removes the virtual IPs of one resource."""
 
     def __init__(
@@ -77,7 +77,7 @@ class HostedAddresses(Addresses):
         self._registered: dict[ServiceAddress, AddressHandle] = {}
         """The virtual IPs registered with the sentinel, with their interface's index, which changes if it is
         recreated."""
-        self._watches: dict[ServiceAddress, _Watch] = {}
+        self._watches: dict[ServiceAddress, _RestoreInfo] = {}
         self._restorations: dict[ServiceAddress, asyncio.Task[None]] = {}
         self._announcements: dict[ServiceAddress, asyncio.Task[None]] = {}
 
@@ -85,7 +85,7 @@ class HostedAddresses(Addresses):
     def find_interface(self, address: str, prefix_length: int, network: str) -> ServiceAddress:
         address = str(ipaddress.ip_address(address))  # in the form that the kernel uses
         links = {link.index: link for link in self._address_table.links()}
-        own = self._own_addresses(links, address, prefix_length, network)
+        own = self._node_addresses(links, address, prefix_length, network)
         chosen = next((link for link in links.values() if link.name == network), None)
         if chosen is None and not own:
             subnet = f"{address}/{prefix_length}" if prefix_length else address
@@ -124,8 +124,8 @@ class HostedAddresses(Addresses):
         if address not in self._registered:
             raise HoldRefused("the address guard does not protect the address yet")
         self._add(address)
-        has_own_address = not all(map(self._address_table.holds, self._in_subnet(address, address.interface_index)))
-        self._watches[address] = _Watch(on_loss=on_loss, wait_s=wait_ms / 1000, has_own_address=has_own_address)
+        has_node_address = not all(map(self._address_table.holds, self._in_subnet(address, address.interface_index)))
+        self._watches[address] = _RestoreInfo(on_loss=on_loss, wait_s=wait_ms / 1000, has_node_address=has_node_address)
 
     @override
     def announce(self, address: ServiceAddress) -> None:
@@ -204,7 +204,7 @@ class HostedAddresses(Addresses):
             self._on_wait(True)
         return address in self._watches
 
-    async def _restore(self, address: ServiceAddress, watch: _Watch, why: str) -> None:
+    async def _restore(self, address: ServiceAddress, watch: _RestoreInfo, why: str) -> None:
         clock = asyncio.get_running_loop()
         began_s = clock.time()
         while True:
@@ -224,7 +224,7 @@ class HostedAddresses(Addresses):
             self._log(f"{address.address} works again after {clock.time() - began_s:.1f} s ({why})")
         self._on_wait(bool(self._restorations))
 
-    async def _add_again(self, address: ServiceAddress, watch: _Watch) -> str:
+    async def _add_again(self, address: ServiceAddress, watch: _RestoreInfo) -> str:
         """Re-add a virtual IP to the interface with the same name. Return "" on success, or else the error text."""
         name = address.interface_name
         try:
@@ -232,11 +232,11 @@ class HostedAddresses(Addresses):
             if link is None or not link.has_link:
                 return f"network interface {name} {'has no link' if link else 'was removed'}"
             subnet = self._in_subnet(address, link.index)
-            if watch.has_own_address and all(map(self._address_table.holds, subnet)):
+            if watch.has_node_address and all(map(self._address_table.holds, subnet)):
                 return f"network interface {name} has lost its addresses in this subnet"
             # The kernel uses the primary (first) IPv4 address of a subnet for the node's own connections.
             earlier = itertools.takewhile(self._address_table.holds, subnet)
-            comes_first = watch.has_own_address and "." in address.address and self._on_interface(address) in earlier
+            comes_first = watch.has_node_address and "." in address.address and self._on_interface(address) in earlier
             if comes_first or link.index != self._on_interface(address).interface_index:
                 await self._release(address)
             # The sentinel removes addresses too, and refuses them from then on. So register the address again.
@@ -251,7 +251,7 @@ class HostedAddresses(Addresses):
         found = (one for one in self._address_table.addresses() if one.interface_index == interface_index)
         return [one for one in found if _shares_subnet(address.address, one)]
 
-    def _own_addresses(
+    def _node_addresses(
         self, links: dict[int, Link], address: str, prefix_length: int, network: str
     ) -> list[InterfaceAddress]:
         """Return the other addresses of this node that are on the interface or in the subnet `network`.

@@ -16,7 +16,7 @@ from quorate.files.mounts import SOURCE_TAG_PREFIXES
 from quorate.files.paths import locate_file
 from quorate.runtime.child_programs import ChildProgram
 
-SEARCH_TIMEOUT_S: Final = 10.0
+BLKID_TIMEOUT_S: Final = 10.0
 """The timeout for blkid to scan all disks."""
 _NOT_FOUND: Final = 2
 """The exit status of blkid if no disk has the name."""
@@ -41,7 +41,7 @@ async def find_device(name: str) -> str:
 async def _devices_with(tag: str) -> list[str]:
     """Return the devices with this UUID or label, except those that are components of another device."""
     command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
-    result = await ChildProgram(command, timeout_s=SEARCH_TIMEOUT_S).run()
+    result = await ChildProgram(command, timeout_s=BLKID_TIMEOUT_S).run()
     if result.status is None:
         message = "a disk of this node does not respond to the search. A name below /dev/disk/by-id needs no search"
         raise OSError(errno.EIO, message)

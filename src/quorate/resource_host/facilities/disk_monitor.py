@@ -17,7 +17,7 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_supervised, start_task
 
-INTERVAL_S: Final = 5.0
+MAX_POLL_INTERVAL_S: Final = 5.0
 READ_TIMEOUT_S: Final = 7 * 86_400.0
 """Effectively infinite: a process that is blocked on a disk cannot be killed anyway."""
 _WRITES_DONE: Final = (4, 11, 15)
@@ -28,7 +28,7 @@ class DiskMonitor:
     """Monitors one device until `stop`. `on_hang` is called with the reason whenever the device starts to hang."""
 
     def __init__(self, path: str, timeout_s: float, outages: OutageDetector, on_hang: Callable[[str], None]) -> None:
-        self.hang = ""
+        self.hang_message = ""
         """A message while the device hangs, or "" while it works."""
         self._path, self._timeout_s, self._outages, self._on_hang = path, timeout_s, outages, on_hang
         self._task = start_supervised(f"watch {path}", self._run)
@@ -39,21 +39,25 @@ class DiskMonitor:
         await asyncio.wait({self._task})
 
     async def _run(self) -> None:
-        interval_s, waited_s, previous = min(INTERVAL_S, self._timeout_s / 4), 0.0, None
+        interval_s, waited_s, previous = min(MAX_POLL_INTERVAL_S, self._timeout_s / 4), 0.0, None
         read = start_task(self._read(), f"read {self._path}")
         try:
             while True:
                 await asyncio.sleep(interval_s)
                 writes = self._finished_writes()
                 if read.done() and (writes is None or writes != previous):
-                    waited_s, self.hang = 0.0, ""
+                    waited_s, self.hang_message = 0.0, ""
                     read = start_task(self._read(), f"read {self._path}")
                 else:
                     waited_s += interval_s  # a stall of this process counts as only one interval
                 previous = writes
-                if waited_s >= self._timeout_s and not self.hang and not self._outages.may_have_affected(boot_time_s()):
-                    self.hang = f"the disk {self._path} hangs: it has not responded for {self._timeout_s:g} s"
-                    self._on_hang(self.hang)
+                if (
+                    waited_s >= self._timeout_s
+                    and not self.hang_message
+                    and not self._outages.may_have_affected(boot_time_s())
+                ):
+                    self.hang_message = f"the disk {self._path} hangs: it has not responded for {self._timeout_s:g} s"
+                    self._on_hang(self.hang_message)
         finally:
             read.cancel()
             await asyncio.wait({read})

@@ -32,7 +32,7 @@ from quorate.model.base import encode
 from quorate.resource_host.facilities.device_names import find_device
 from quorate.resource_host.facilities.disk_monitor import DiskMonitor
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.stored_values import refusal_message
+from quorate.resource_host.facilities.stored_values import response_error_text
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
@@ -44,9 +44,9 @@ from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, Mount
 from quorate.wire.handles import FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
-PROGRAM_TIMEOUT_S: Final = 86_400.0
+MOUNT_COMMAND_TIMEOUT_S: Final = 86_400.0
 """The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
-SERVER_TIMEOUT_S: Final = 5.0
+FILE_SERVER_TIMEOUT_S: Final = 5.0
 """The timeout for the server of a network file system to respond."""
 CHECK_INTERVAL_S: Final = 0.02
 HANG_CHECK_INTERVAL_S: Final = 1.0
@@ -54,13 +54,13 @@ KILL_TIMEOUT_S: Final = 2.0
 """How long killed processes may take to exit before the file system is shut down regardless."""
 RELEASE_TIMEOUT_S: Final = 5.0
 """The timeout for the device to become free after the last unmount."""
-KILL_ROUNDS: Final = 3
+MAX_KILL_ROUNDS: Final = 3
 """How often one unmount kills processes that keep the file system busy indirectly. Their user can start new ones."""
-MAX_NAMED: Final = 3
+MAX_LISTED_PROCESSES: Final = 3
 """The maximum number of processes that the message of a failed stop names."""
 
 
-class HostedMounts(Mounts):
+class MountManager(Mounts):
     """Mounts the file systems of one resource. `send_request` sends a request to the daemon."""
 
     def __init__(
@@ -88,7 +88,7 @@ class HostedMounts(Mounts):
 
     @override
     async def find(self, name: str) -> str:
-        return await find_source(name)
+        return await resolve_mount_source(name)
 
     @override
     async def claim(self, devices: Sequence[str]) -> None:
@@ -102,9 +102,11 @@ class HostedMounts(Mounts):
                 raise DeviceMissing(f"this node cannot read {device}: {problem}") from problem
         response = await self._send_request(ProgramRequest(method="PUT", path=DISKS, body=encode(disks)))
         if response.status == HTTPStatus.LOCKED:
-            raise DiskTaken(refusal_message(response))
+            raise DiskTaken(response_error_text(response))
         if response.status != DONE.status:
-            raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_message(response)}")
+            raise MountFailed(
+                f"the cluster cannot say if another resource has the disk: {response_error_text(response)}"
+            )
         # Unmounting a file system that is left from an earlier lease writes its stale superblock. So unmount it before
         # this node takes over the last owner's reservation, while the disk still rejects that write.
         for device in devices:
@@ -122,7 +124,7 @@ class HostedMounts(Mounts):
 
     @override
     def disk_hang(self) -> str:
-        return self._monitor.hang if self._monitor is not None else ""
+        return self._monitor.hang_message if self._monitor is not None else ""
 
     async def _stop_monitor(self) -> None:
         watch, self._monitor = self._monitor, None
@@ -149,7 +151,7 @@ class HostedMounts(Mounts):
         if not is_network_source(device):
             return True
         # The kernel can wait for the server forever, so query it from a subprocess.
-        return (await ChildProgram(("stat", "--file-system", point), timeout_s=SERVER_TIMEOUT_S).run()).status == 0
+        return (await ChildProgram(("stat", "--file-system", point), timeout_s=FILE_SERVER_TIMEOUT_S).run()).status == 0
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
@@ -177,7 +179,7 @@ class HostedMounts(Mounts):
                 with contextlib.suppress(OSError):  # mount will report what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
                 if refusal := await _mount_on(directory, *args):
-                    refusal = await diagnose_content(path, file_system) or refusal
+                    refusal = await diagnose_file_system_type(path, file_system) or refusal
             elif is_guarded:  # the mount helpers of network file systems look the directory up by name
                 refusal = await _run("mount", *args, str(place), descriptors=files)
             else:
@@ -244,7 +246,7 @@ class HostedMounts(Mounts):
             self._replicated_disks.remove(minor)
             await self._handles.release(self._resource_id, ReplicatedDiskHandle(minor))
 
-    async def cut_all(self) -> None:
+    async def force_unmount_all(self) -> None:
         """Forcibly unmount all of the resource's file systems, and take its DRBD devices down. Raises OSError."""
         try:
             for path in list(self._held):
@@ -280,8 +282,8 @@ class HostedMounts(Mounts):
             problems = await in_thread(unmount_all, self._mounts(path))
         except OSError as problem:
             problems = [f"{path} cannot be unmounted yet: {problem}"]
-        for words in problems[:1]:  # the others are mostly consequences of the first
-            self._log(words)
+        for message in problems[:1]:  # the others are mostly consequences of the first
+            self._log(message)
         return not self._mounts(path)
 
     async def _signal_holders(self, path: str, signal_number: signal.Signals, timeout_s: float) -> None:
@@ -290,8 +292,8 @@ class HostedMounts(Mounts):
         named = False
         while found := await in_thread(_holders, self._mounts(path)):
             if not named:
-                words = ", ".join(f"{holder.program} ({holder.pid})" for holder in found)
-                self._log(f"{signal_number.name} is sent to the processes that use the file system: {words}")
+                message = ", ".join(f"{holder.program} ({holder.pid})" for holder in found)
+                self._log(f"{signal_number.name} is sent to the processes that use the file system: {message}")
             for holder in found if not named or signal_number == signal.SIGKILL else ():
                 await in_thread(holder.send, signal_number)
             named = True
@@ -314,7 +316,7 @@ class HostedMounts(Mounts):
         """
         now_s, handle = asyncio.get_running_loop().time, self._held[path]
         number = handle.number if isinstance(handle, FileSystemHandle) else 0
-        deadline_s, kill_at_s, kills_left = now_s() + RELEASE_TIMEOUT_S, None, KILL_ROUNDS
+        deadline_s, kill_at_s, kills_left = now_s() + RELEASE_TIMEOUT_S, None, MAX_KILL_ROUNDS
         try:
             while not await in_thread(file_systems.is_released, path):
                 # A killed process holds a mount briefly, or until the first attempt aborts its wait for the server.
@@ -330,7 +332,7 @@ class HostedMounts(Mounts):
                         await in_thread(hidden_holders.kill_unprivileged_holders, path, number) if kills_left else []
                     )
                     if not killed:
-                        raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
+                        raise MountFailed(await in_thread(_busy_message, path, number, self._mounts(path)))
                     self._log(f"these processes are killed: {', '.join(killed)}")
                     deadline_s, kills_left = now_s() + KILL_TIMEOUT_S, kills_left - 1
                 await asyncio.sleep(CHECK_INTERVAL_S)
@@ -353,7 +355,7 @@ def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSys
         raise DeviceMissing(f"this node cannot use {device}: {problem}") from problem
 
 
-async def find_source(name: str) -> str:
+async def resolve_mount_source(name: str) -> str:
     """Return the kernel's path of a disk, or the source of a network file system. Raises DeviceMissing."""
     try:
         return name if is_network_source(name) else await find_device(name)
@@ -361,7 +363,7 @@ async def find_source(name: str) -> str:
         raise DeviceMissing(f"this node cannot use {name}: {problem.strerror or problem}") from problem
 
 
-async def diagnose_content(device: str, wanted: str) -> str:
+async def diagnose_file_system_type(device: str, wanted: str) -> str:
     """Return an error message with a remedy if `device` lacks the file system type `wanted`.
 
     Return "" if the type matches, or if the device cannot be read.
@@ -410,10 +412,10 @@ def _handle(path: str) -> FileSystemHandle | NetworkFileSystemHandle:
     return FileSystemHandle(path, file_systems.device_number(path))
 
 
-def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
+def _busy_message(path: str, number: int, mounts: list[Mount]) -> str:
     if found := hidden_holders.list_suspected_holders(path, number):
-        more = f", and {len(found) - MAX_NAMED} more" if found[MAX_NAMED:] else ""
-        return f"{path} is still in use: {', '.join(found[:MAX_NAMED])}{more}; stop each such process on this node"
+        more = f", and {len(found) - MAX_LISTED_PROCESSES} more" if found[MAX_LISTED_PROCESSES:] else ""
+        return f"{path} is still in use: {', '.join(found[:MAX_LISTED_PROCESSES])}{more}; stop each such process on this node"
     places = ", ".join(str(mount.point) for mount in with_submounts(mounts)) or "not by a mount of this node"
     return f"{path} is still in use: {places}; no process was found. If this lasts, restart the machine"
 
@@ -464,7 +466,7 @@ async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
     """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
     result = await ChildProgram(
         argv,
-        timeout_s=PROGRAM_TIMEOUT_S,
+        timeout_s=MOUNT_COMMAND_TIMEOUT_S,
         keep_tail=True,
         errors="in output",
         descriptors=descriptors,

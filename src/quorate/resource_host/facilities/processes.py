@@ -110,7 +110,7 @@ class HostedSandbox(Sandbox):
         await asyncio.shield(self._sandbox.ended)
 
 
-class HostedHeldProcess(HeldProcess):
+class AdoptedProcess(HeldProcess):
     """A process outside any sandbox that is registered with the sentinel, so it is killed when the lease expires."""
 
     def __init__(self, pidfd: int, on_end: Callable[[], None]) -> None:
@@ -142,7 +142,7 @@ class HostedHeldProcess(HeldProcess):
         await self.wait()
 
 
-class HostedProcesses(Processes):
+class ProcessManager(Processes):
     """Starts the programs of one resource.
 
     `extra_environment` returns environment variables for each program. Programs reach the cluster through
@@ -169,14 +169,14 @@ class HostedProcesses(Processes):
         self._extra_environment = extra_environment
         self._log = log
         self._releases: set[asyncio.Task[None]] = set()
-        self._running: set[SandboxedProcess | HostedSandbox | HostedHeldProcess] = set()
+        self._running: set[SandboxedProcess | HostedSandbox | AdoptedProcess] = set()
         self._limiter = ProgramLimiter(resource_id)
 
     @override
     async def start(self, program: Program, on_end: Callable[[ProgramEnd], None]) -> RunningProgram:
         self._check_lease()
         limits = self._limiter.create_limits(program)
-        registration = _Registration(self._resource_id, self._handles, self._check_lease)
+        registration = _SentinelRegistration(self._resource_id, self._handles, self._check_lease)
         try:
             launch = self._launch(program, limits.procs_files)
             process = await self._launcher.launch(launch, registration.register, self._log)
@@ -200,7 +200,7 @@ class HostedProcesses(Processes):
     @override
     async def open_sandbox(self, on_empty: Callable[[], None], *, sees_machine: bool = False) -> Sandbox:
         self._check_lease()
-        registration = _Registration(self._resource_id, self._handles, self._check_lease)
+        registration = _SentinelRegistration(self._resource_id, self._handles, self._check_lease)
         try:
             if sees_machine and (parent := await sandbox_parent_cgroup()) is not None:
                 opened = await self._launcher.open_machine_sandbox(parent, registration.register_cgroup)
@@ -224,7 +224,7 @@ class HostedProcesses(Processes):
 
     @override
     async def hold(self, pid: int, on_end: Callable[[], None]) -> HeldProcess:
-        registration = _Registration(self._resource_id, self._handles, self._check_lease)
+        registration = _SentinelRegistration(self._resource_id, self._handles, self._check_lease)
 
         def ended() -> None:
             self._running.discard(process)
@@ -242,7 +242,7 @@ class HostedProcesses(Processes):
         except OSError as problem:
             os.close(pidfd)
             raise HoldRefused(f"process {pid} has exited") from problem
-        process = HostedHeldProcess(pidfd, ended)
+        process = AdoptedProcess(pidfd, ended)
         self._running.add(process)
         try:
             await registration.register(pid, start_time)
@@ -304,13 +304,13 @@ class HostedProcesses(Processes):
         """Kill every process of the resource, and wait until all have exited."""
         await asyncio.gather(*(running.kill() for running in list(self._running)))
 
-    def _release(self, registration: _Registration) -> None:
+    def _release(self, registration: _SentinelRegistration) -> None:
         release = start_task(registration.release(), "release")
         self._releases.add(release)
         release.add_done_callback(self._releases.discard)
 
 
-class _Registration:
+class _SentinelRegistration:
     def __init__(self, resource_id: str, handles: HandlesClient, check_lease: Callable[[], None]) -> None:
         self._resource_id = resource_id
         self._handles = handles

@@ -22,11 +22,11 @@ from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 MAX_CONNECTIONS: Final = 16
 LISTEN_BACKLOG: Final = 1000
 """The listen backlog. Beyond it, Linux immediately refuses nonblocking connects, such as curl's."""
-REQUESTS_PER_S: Final = 50
+MAX_REQUESTS_PER_S: Final = 50
 """The average rate limit for the requests of one resource's programs."""
-BURST_S: Final = 2.0
+RATE_LIMIT_BURST_S: Final = 2.0
 """The burst size of the rate limit, in seconds' worth of requests."""
-RETRY_S: Final = 1.0
+ACCEPT_RETRY_DELAY_S: Final = 1.0
 """The delay before `accept` is retried if the resource host is out of file descriptors."""
 
 _CREDENTIALS: Final = struct.Struct("3i")
@@ -101,9 +101,9 @@ class ProgramSocket:
         except BlockingIOError:  # the program has already closed the connection
             return
         except OSError:
-            self._next_s = now_s + RETRY_S
+            self._next_s = now_s + ACCEPT_RETRY_DELAY_S
         else:
-            self._next_s = max(self._next_s, now_s - BURST_S) + 1 / REQUESTS_PER_S
+            self._next_s = max(self._next_s, now_s - RATE_LIMIT_BURST_S) + 1 / MAX_REQUESTS_PER_S
             task = start_task(self._serve(connection), f"request at {self._path.name}")
             self._connections.add(task)
             task.add_done_callback(self._forget)

@@ -26,15 +26,15 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, Reservations, ReservedByOthers
 
-COMMAND_TIMEOUT_S: Final = 10.0
+SCSI_COMMAND_TIMEOUT_S: Final = 10.0
 
 
 def open_data_disk(disk: str) -> Disk:
     """Open a disk for SCSI-3 persistent reservation commands. Raises DiskNotReservable and OSError."""
-    return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S)
+    return open_disk(disk, timeout_s=SCSI_COMMAND_TIMEOUT_S)
 
 
-class HostedReservations(Reservations):
+class ScsiReservationManager(Reservations):
     """Takes, checks and releases the SCSI-3 persistent reservations on one resource's disks."""
 
     def __init__(

@@ -37,7 +37,7 @@ class StartMarker(Value, frozen=True):
     """The PID and start time of that host."""
 
 
-class StartMarkers:
+class StartMarkerStore:
     """Reads and writes the marker files that record which OCF resources were started here and not yet stopped.
 
     `directory` is persistent; `volatile_directory` is cleared by a reboot.

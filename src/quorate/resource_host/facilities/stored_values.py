@@ -14,14 +14,14 @@ from quorate.runtime.overriding import override
 from quorate.sdk.stored_values import NotStored, StoredValues
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
-PREFIX: Final = "/v1/keys/"
+KEY_URL_PREFIX: Final = "/v1/keys/"
 
 
 class _Refusal(Value, frozen=True, kw_only=True):
     problems: tuple[Problem, ...]
 
 
-class HostedValues(StoredValues):
+class StoredValuesClient(StoredValues):
     """Reads and writes a resource's key-value data in the cluster database, through requests to the daemon."""
 
     def __init__(self, send_request: Callable[[ProgramRequest], Awaitable[ProgramAnswer]]) -> None:
@@ -29,7 +29,7 @@ class HostedValues(StoredValues):
 
     @override
     async def read(self, name: str) -> bytes | None:
-        response = await self._send_request(ProgramRequest(method="GET", path=PREFIX + name, sender="type"))
+        response = await self._send_request(ProgramRequest(method="GET", path=KEY_URL_PREFIX + name, sender="type"))
         if response.status == HTTPStatus.NOT_FOUND:
             return None
         _raise_for_status(response)
@@ -38,16 +38,16 @@ class HostedValues(StoredValues):
     @override
     async def write(self, name: str, value: bytes | None) -> None:
         method = "DELETE" if value is None else "PUT"
-        request = ProgramRequest(method=method, path=PREFIX + name, body=value or b"", sender="type")
+        request = ProgramRequest(method=method, path=KEY_URL_PREFIX + name, body=value or b"", sender="type")
         _raise_for_status(await self._send_request(request))
 
 
 def _raise_for_status(response: ProgramAnswer) -> None:
     if response.status >= HTTPStatus.MULTIPLE_CHOICES:
-        raise NotStored(refusal_message(response))
+        raise NotStored(response_error_text(response))
 
 
-def refusal_message(response: ProgramAnswer) -> str:
+def response_error_text(response: ProgramAnswer) -> str:
     """Extract the error text from an error response of the daemon."""
     try:
         problems = decode(response.body, _Refusal, "answer").problems

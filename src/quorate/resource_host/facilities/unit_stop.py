@@ -1,6 +1,6 @@
 """Stop a systemd unit that needs its stop commands, and verify that they have worked (decision 0207).
 
-The resource host calls `stop_completely`. If it cannot, for example after the lease has expired, the sentinel runs this
+The resource host calls `stop_and_verify_unit`. If it cannot, for example after the lease has expired, the sentinel runs this
 module as a program, which exits once the unit has stopped.
 """
 
@@ -14,10 +14,10 @@ from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed
 from quorate.files.unit_permissions import forbid_start, stop_list_path
 
-RETRY_S: Final = 1.0
+RETRY_INTERVAL_S: Final = 1.0
 
 
-async def stop_completely(unit: str) -> None:
+async def stop_and_verify_unit(unit: str) -> None:
     """Stop the systemd units listed in the stop-list file of `unit`, verify that, and delete the file, if any.
 
     Raises OSError or SystemdFailed. A failed stop stays failed until an administrator resets the unit. If the unit had
@@ -49,12 +49,12 @@ async def _stop_with_retry(unit: str) -> None:
     reported = ""
     while True:
         try:
-            return await stop_completely(unit)
+            return await stop_and_verify_unit(unit)
         except (OSError, SystemdFailed) as problem:
             if str(problem) != reported:
                 reported = str(problem)
                 sys.stderr.write(f"quorate: this node waits for the stop of {unit}: {reported}\n")
-        await asyncio.sleep(RETRY_S)
+        await asyncio.sleep(RETRY_INTERVAL_S)
 
 
 if __name__ == "__main__":

@@ -27,7 +27,7 @@ from quorate.files.cgroups import cgroup_directory, processes_in, set_frozen
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
 from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.resource_host.facilities.handles import HandlesClient
-from quorate.resource_host.facilities.unit_stop import stop_completely
+from quorate.resource_host.facilities.unit_stop import stop_and_verify_unit
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
@@ -39,13 +39,13 @@ MIN_POLL_INTERVAL_S: Final = 0.005
 """The initial delay before systemd is queried after a process of a unit has exited. It grows up to
 `MAX_POLL_INTERVAL_S`, because a unit may run stop commands."""
 MAX_POLL_INTERVAL_S: Final = 0.5
-CLEAN_UP_TIMEOUT_S: Final = 5.0
+UNIT_CLEANUP_TIMEOUT_S: Final = 5.0
 """How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""
 JOURNAL_TIMEOUT_S: Final = 1.0
 """The timeout for reading the journal after a failed start. A restart or failover is delayed by as much."""
 
 
-class HostedUnits(Units):
+class SystemdUnitManager(Units):
     """Runs the systemd units of one resource."""
 
     def __init__(self, resource_id: str, handles: HandlesClient, lease_is_valid: Callable[[], bool]) -> None:
@@ -142,7 +142,7 @@ class HostedUnits(Units):
         if not systemd.is_booted_with_systemd():
             return
         try:
-            await stop_completely(unit)
+            await stop_and_verify_unit(unit)
         except SystemdFailed as problem:
             raise UnitFailed(str(problem)) from problem
         forbid_start(unit)
@@ -187,12 +187,12 @@ class HostedUnits(Units):
                     if status.active != "deactivating" or status.has_job:
                         clean_up.reschedule(None)
                     elif clean_up.when() is None:
-                        clean_up.reschedule(asyncio.get_running_loop().time() + CLEAN_UP_TIMEOUT_S)
+                        clean_up.reschedule(asyncio.get_running_loop().time() + UNIT_CLEANUP_TIMEOUT_S)
                     await _wait_for_any_exit([status.main_pid] if status.main_pid else _processes_of(status))
-                    status = await self._settled(unit, status)
+                    status = await self._wait_for_status_change(unit, status)
         on_end(f"{unit} has stopped: {_exit_reason(status)}")
 
-    async def _settled(self, unit: str, before: UnitStatus) -> UnitStatus:
+    async def _wait_for_status_change(self, unit: str, before: UnitStatus) -> UnitStatus:
         """Return the status of a unit once systemd has noticed that one of its processes has exited."""
         checks = 0
         while True:
@@ -247,10 +247,10 @@ def _why_not_active(unit: str, status: UnitStatus) -> str:
 
 def _exit_reason(status: UnitStatus) -> str:
     if status.result == "success":
-        words = "its program has finished, or somebody has stopped it outside of the cluster"
+        reason = "its program has finished, or somebody has stopped it outside of the cluster"
     else:
-        words = f"result {status.result}"
-    return f"{words} ({status.text})" if status.text else words
+        reason = f"result {status.result}"
+    return f"{reason} ({status.text})" if status.text else reason
 
 
 async def _wait_for_any_exit(pids: list[int]) -> None:

@@ -64,12 +64,12 @@ class CallTable:
             if call.resource_id == resource_id and call.deadline_s is not None and report != call.last_report:
                 self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s, last_report=report)
 
-    def overdue(self, now_s: float) -> RunningCall | None:
+    def find_overdue(self, now_s: float) -> RunningCall | None:
         """Return a call that has exceeded its deadline, or None."""
         calls = list(self._calls.values())
         return next((call for call in calls if call.deadline_s is not None and now_s > call.deadline_s), None)
 
-    def longest(self) -> RunningCall | None:
+    def longest_running(self) -> RunningCall | None:
         """Return the call that has run longest. If the event loop hangs, this call is the likely cause."""
         return min(list(self._calls.values()), key=lambda call: call.since_s, default=None)
 

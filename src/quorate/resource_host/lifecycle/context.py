@@ -20,7 +20,7 @@ from quorate.ports.secret_keys import DecryptionError, SecretKeys
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.lifecycle.program_reports import ProgramReports
+from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.resource_host.secret_registry import SecretRegistry
 from quorate.resource_host.type_code import RateLimiter, safe_text
 from quorate.runtime.overriding import override
@@ -70,7 +70,7 @@ class ContextInstance(Protocol):
     token: int
     moves_to: str
     found: str
-    reports: ProgramReports
+    reports: ProgramStatusTracker
 
     @property
     def kind(self) -> type[ResourceType]: ...
@@ -213,7 +213,7 @@ class InstanceContext(Context):
         detail = safe_text(detail)
         self._resource_host.calls.renew(self._instance.resource_id, (detail, step))
         if self._progress_reports.allow():
-            self._instance.handle_event(phases.Progress(detail, step))
+            self._instance.handle_event(phases.ProgressReported(detail, step))
 
     @override
     def report_failure(self, kind: Failure, detail: str) -> None:
@@ -236,8 +236,8 @@ class InstanceContext(Context):
 
     @override
     def lock(self, reason: str) -> None:
-        self._instance.handle_event(phases.Locked(safe_text(reason or "locked")))
+        self._instance.handle_event(phases.LockChanged(safe_text(reason or "locked")))
 
     @override
     def unlock(self) -> None:
-        self._instance.handle_event(phases.Locked(""))
+        self._instance.handle_event(phases.LockChanged(""))

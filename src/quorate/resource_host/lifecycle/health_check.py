@@ -26,9 +26,9 @@ from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
 
-STARTING_INTERVAL_S: Final = 1.0
+STARTUP_CHECK_INTERVAL_S: Final = 1.0
 """The maximum interval between attempts while the resource starts, so that its readiness is noticed soon."""
-OUTAGE_RETRY_S: Final = 1.0
+OUTAGE_RETRY_DELAY_S: Final = 1.0
 """The delay before a check that failed during a network outage is retried."""
 MESSAGE_RATE_LIMIT: Final = (5, 60.0)
 """The rate limit (count, seconds) for results that differ only in their message. Each one is written to etcd."""
@@ -38,7 +38,7 @@ class HealthCheckFailed(Exception):
     """Raised if a health check fails. The message says why."""
 
 
-class PeriodicCheck:
+class PeriodicHealthCheck:
     """Runs one resource's user-defined health check periodically. `changed` is called when `result` changes."""
 
     def __init__(self, changed: Callable[[], None], outages: OutageDetector) -> None:
@@ -81,7 +81,7 @@ class PeriodicCheck:
             if problem and paused_s() != before_s:
                 continue  # a suspension has disturbed the check
             if problem and self._outages.may_have_affected(began_s):
-                await asyncio.sleep(OUTAGE_RETRY_S)
+                await asyncio.sleep(OUTAGE_RETRY_DELAY_S)
                 continue
             failures = failures + 1 if problem and not is_starting else 0
             if not problem:
@@ -94,7 +94,7 @@ class PeriodicCheck:
                 self._report(
                     HealthCheckResult(check_id=check_id, state="failing", problem=problem, has_passed=has_passed)
                 )
-            await asyncio.sleep(min(interval_s, STARTING_INTERVAL_S) if problem and is_starting else interval_s)
+            await asyncio.sleep(min(interval_s, STARTUP_CHECK_INTERVAL_S) if problem and is_starting else interval_s)
 
     def _report(self, result: HealthCheckResult) -> None:
         last = self.result

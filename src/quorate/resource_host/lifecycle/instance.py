@@ -1,7 +1,7 @@
 """Run one resource in a resource host: call its type as `resource_host.lifecycle.state_machine` decides.
 
 `handle_event` passes an event to the state machine and executes the effects, such as a call into the resource type.
-When that call returns, its result is the next event. `TypeCalls` makes the calls, and `Terminator` terminates the
+When that call returns, its result is the next event. `ResourceTypeCaller` makes the calls, and `Terminator` terminates the
 resource.
 """
 
@@ -20,19 +20,19 @@ from quorate.model.resources.properties import ApplyTime, PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.security.secret import Secret
 from quorate.resource_host.facilities.bundle import Facilities
-from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkers
+from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkerStore
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resource_host.lifecycle.context import LOG_RATE_LIMIT, ContextHost, InstanceContext
-from quorate.resource_host.lifecycle.health_check import OUTAGE_RETRY_S, PeriodicCheck
-from quorate.resource_host.lifecycle.notifications import Notification, notifications_for
-from quorate.resource_host.lifecycle.program_reports import ProgramReports
-from quorate.resource_host.lifecycle.replica import HostedReplica
-from quorate.resource_host.lifecycle.safe_paths import SafePaths
+from quorate.resource_host.lifecycle.health_check import OUTAGE_RETRY_DELAY_S, PeriodicHealthCheck
+from quorate.resource_host.lifecycle.notifications import Notification, spec_change_notifications
+from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
+from quorate.resource_host.lifecycle.replica import ReplicaRunner
+from quorate.resource_host.lifecycle.safe_paths import PathSafetyChecker
 from quorate.resource_host.lifecycle.start_retry import start_with_retry
 from quorate.resource_host.lifecycle.terminator import Terminator
-from quorate.resource_host.lifecycle.type_calls import NEVER_S, TypeCalls
+from quorate.resource_host.lifecycle.type_calls import INFINITE_TIMEOUT_S, ResourceTypeCaller
 from quorate.resource_host.outages import OutageDetector
-from quorate.resource_host.type_code import RateLimiter, call_type, safe_text
+from quorate.resource_host.type_code import RateLimiter, call_type_method, safe_text
 from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -53,14 +53,14 @@ from quorate.wire.host_channel import ControlAnswer, FailureKind, Open, ReplicaR
 if TYPE_CHECKING:
     from quorate.resources.ocf.agent import OcfAgent
 
-SEARCH_SUFFIX: Final = "~"
+PROBE_INSTANCE_ID_SUFFIX: Final = "~"
 """Appended to the resource ID for a temporary instance that only probes or stops a stray OCF resource."""
 
 
 class ResourceHost(ContextHost, Protocol):
     """The interface of the resource host process that an `Instance` uses."""
 
-    start_notes: StartMarkers
+    start_notes: StartMarkerStore
     outages: OutageDetector
 
     def report(self, state: State | ReplicaReport) -> None:
@@ -113,11 +113,11 @@ class Instance:
         properties: Mapping[str, PropertyValue],
         resource_host: ResourceHost,
         *,
-        is_search: bool = False,
+        is_probe_only: bool = False,
     ) -> None:
-        self.is_search = is_search
+        self.is_probe_only = is_probe_only
         """True if this instance only probes or stops a resource that should not be running on this node."""
-        self.resource_id = spec.resource_id + SEARCH_SUFFIX * is_search
+        self.resource_id = spec.resource_id + PROBE_INSTANCE_ID_SUFFIX * is_probe_only
         self.spec = spec
         self.properties = properties
         self.secrets: Mapping[str, Secret] = spec.secrets
@@ -127,7 +127,7 @@ class Instance:
         self.found = ""
         """Describes the resource's programs or addresses that were already active before the cluster started it
         here."""
-        self.reports = ProgramReports()
+        self.reports = ProgramStatusTracker()
         """What the programs of the resource have reported since the last start."""
         self._has_start_marker = False
         self._waits_for_network = self._disk_hangs = False
@@ -137,30 +137,32 @@ class Instance:
         it."""
         self._resource_host = resource_host
         self._pending_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
-        self.resource = phases.HostedResource(
+        self.resource = phases.ResourceMachineState(
             _intervals(spec, kind), since_s=running_time_s(), maintained=spec.maintained
         )
         self._log_lines = RateLimiter(*LOG_RATE_LIMIT)
         self._context = InstanceContext(self, resource_host, resource_host.facilities(self))
         self._type = kind(self._context)
-        self._calls = TypeCalls(self.resource_id, resource_host.calls, resource_host.log, spec.deadlock_timeout_ms)
+        self._calls = ResourceTypeCaller(
+            self.resource_id, resource_host.calls, resource_host.log, spec.deadlock_timeout_ms
+        )
         self._terminator = Terminator(
             self._type,
             self._calls,
             partial(resource_host.force_cleanup, self.resource_id),
             partial(resource_host.log, self.resource_id),
         )
-        self._paths = SafePaths(kind.manifest)
+        self._paths = PathSafetyChecker(kind.manifest)
         self._terminate_task: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._health_check = PeriodicCheck(lambda: resource_host.report(self.state()), resource_host.outages)
+        self._health_check = PeriodicHealthCheck(lambda: resource_host.report(self.state()), resource_host.outages)
         self._notification_task: asyncio.Task[None] | None = None
         """The task that delivers notifications to the resource type, in order.
 
         It is never canceled, because each notification must be delivered exactly once."""
         self.promotion: Promotion | None = None
         """The parameters for promoting this resource's replica. None for resources that are not replicated."""
-        self.replica: HostedReplica | None = None
+        self.replica: ReplicaRunner | None = None
         self.offline_event = asyncio.Event()
         self.offline_event.set()
 
@@ -188,10 +190,10 @@ class Instance:
             check=self._health_check.result,
             waits_for_network=self._waits_for_network and self.is_primary,
             disk_hangs=self._disk_hangs,
-            waiting_properties=self._pending_names() if self.is_primary else (),
+            waiting_properties=self._pending_property_names() if self.is_primary else (),
         )
 
-    def _pending_names(self) -> tuple[str, ...]:
+    def _pending_property_names(self) -> tuple[str, ...]:
         """Return the properties whose new values are not in effect yet, ignoring re-encrypted secrets."""
         properties, secrets = self._pending_properties or (self.properties, self.secrets)
         old, new = ({name: one.set_by for name, one in found.items()} for found in (self.secrets, secrets))
@@ -217,7 +219,7 @@ class Instance:
         unless the manifest says otherwise. The type is notified if the resource's name, group or dependencies have
         changed.
         """
-        notifications = tuple(notifications_for(self._type, self.spec, spec))
+        notifications = tuple(spec_change_notifications(self._type, self.spec, spec))
         if notifications:
             self._notification_task = start_task(
                 self._notify_type(self._notification_task, notifications), f"tell {self.resource_id}"
@@ -258,7 +260,7 @@ class Instance:
             self.reports.announce_stop()
         if is_offline:
             self._apply_pending_properties()  # a replica keeps running while its resource is offline
-            self._forget_reports()
+            self._reset_program_reports()
             self.offline_event.set()
         else:
             self.offline_event.clear()
@@ -274,10 +276,10 @@ class Instance:
         """Call the resource type's `open` method. Its exceptions propagate."""
         self._update_replicas()
         async with self._calls.exclusive("open"):
-            await call_type(self._type.open)
+            await call_type_method(self._type.open)
         if isinstance(self._type, ReplicatedType):
             file = self._resource_host.replica_file(self.resource_id)
-            self.replica = HostedReplica(self.resource_id, self._type, file, self._calls, self)
+            self.replica = ReplicaRunner(self.resource_id, self._type, file, self._calls, self)
 
     async def close(self, *, deleted: bool = False) -> None:
         """Terminate the resource if it is running, then call the type's `close`.
@@ -351,7 +353,7 @@ class Instance:
         for name, call in notifications:
             async with self._calls.exclusive(name):
                 try:
-                    await call_type(call)
+                    await call_type_method(call)
                 except Exception:  # noqa: BLE001 - the type's fault must not stop the host, and changes nothing
                     self._calls.log_traceback(name)
 
@@ -377,43 +379,46 @@ class Instance:
         if self._pending_properties is not None:
             (self.properties, self.secrets), self._pending_properties = self._pending_properties, None
 
-    def _forget_reports(self) -> None:
+    def _reset_program_reports(self) -> None:
         if self.reports.uses_locks:
             self._resource_host.release_locks(self)
-        self.reports = ProgramReports()
+        self.reports = ProgramStatusTracker()
 
     def _execute(self, effect: phases.Effect) -> None:
         match effect:
             case phases.ReportState():
                 self._resource_host.report(self.state())
             case phases.CallOnline():
-                self._forget_reports()
+                self._reset_program_reports()
                 self._apply_pending_properties()
                 start = self._come_online
                 # If the start does not wait, the group continues with another alternative, or on another node.
                 if not self.spec.is_alternative and self._lost_network_token != self.token:
                     start = partial(start_with_retry, start, self._context.report_progress)
                 self._lost_network_token = 0
-                self._calls.spawn("online", self._pending(phases.Call.ONLINE, start, ReportedState.FAILED))
+                self._calls.spawn(
+                    "online", self._run_transition(phases.LifecycleMethod.ONLINE, start, ReportedState.FAILED)
+                )
             case phases.CallOffline():
                 self._calls.spawn(
-                    "offline", self._pending(phases.Call.OFFLINE, self._go_offline, ReportedState.OFFLINE)
+                    "offline",
+                    self._run_transition(phases.LifecycleMethod.OFFLINE, self._go_offline, ReportedState.OFFLINE),
                 )
             case phases.CallTerminate():
                 self._terminate_task = start_task(self._terminate(), f"terminate {self.resource_id}")
-            case phases.CallPoll(poll):
+            case phases.RunHealthCheck(poll):
                 self._calls.spawn(poll.value, self._poll(poll))
             case _ as unreachable:
                 assert_never(unreachable)
 
-    async def _pending(
-        self, which: phases.Call, call: Callable[[], Coroutine[Any, Any, None]], failed: ReportedState
+    async def _run_transition(
+        self, which: phases.LifecycleMethod, call: Callable[[], Coroutine[Any, Any, None]], failed: ReportedState
     ) -> None:
         name = which.value
         problem: phases.LifecycleState | None = None
         async with self._calls.exclusive(name, pending=True):
             try:
-                await call_type(call)
+                await call_type_method(call)
             except CannotComeOnlineAnywhere as cause:
                 problem = phases.LifecycleState(ReportedState.CANNOT_ANYWHERE, safe_text(cause))
             except (CannotComeOnlineHere, HoldRefused) as cause:
@@ -446,20 +451,20 @@ class Instance:
                     )
                 if self.spec.already_running_action == "adopt" and self.kind.manifest.can_adopt:
                     await self._resource_host.register_side_effects(self)
-                    await call_type(self._type.adopt)
+                    await call_type_method(self._type.adopt)
                     self._probed_token = token
                     return
-                await call_type(self._type.end_found)
+                await call_type_method(self._type.end_found)
             self._probed_token = token
-        await self._paths.require(self.properties)
+        await self._paths.require_safe(self.properties)
         await self._write_start_marker()  # first, because the sentinel needs it to stop what is registered
         await self._resource_host.register_side_effects(self)
         if self.replica is None:
-            await call_type(self._type.online)
+            await call_type_method(self._type.online)
         elif self.promotion is None:
             raise ResourceFailed("the cluster has not chosen this replica as primary")
         else:
-            await self.replica.promote(self.promotion, token, partial(call_type, self._type.online))
+            await self.replica.promote(self.promotion, token, partial(call_type_method, self._type.online))
 
     async def _write_start_marker(self) -> None:
         if not is_ocf_agent_type(self.spec.type_name):
@@ -476,7 +481,7 @@ class Instance:
             self._resource_host.start_notes.delete(self.resource_id)
 
     async def _go_offline(self) -> None:
-        await call_type(self._type.offline)
+        await call_type_method(self._type.offline)
         if self.replica is not None:
             await self.replica.on_primary_stopped()
         # The node may stop as soon as the resource is reported as offline, so notify the sentinel first.
@@ -485,7 +490,7 @@ class Instance:
 
     async def _probe(self) -> str:
         try:
-            return await call_type(self._type.probe)
+            return await call_type_method(self._type.probe)
         except ResourceProblem as doubt:  # do not start the resource if it may already be running
             if self.spec.already_running_action == "fail":
                 raise CannotComeOnlineAnywhere(str(doubt)) from doubt
@@ -504,14 +509,14 @@ class Instance:
             self._delete_start_marker()
         if self.replica is not None:
             self.replica.ended()
-        self.handle_event(phases.CallReturned(phases.Call.TERMINATE))
+        self.handle_event(phases.CallReturned(phases.LifecycleMethod.TERMINATE))
 
-    async def _poll(self, poll: phases.Poll) -> None:
-        check = self._type.looks_alive if poll is phases.Poll.LOOKS_ALIVE else self._type.is_alive
+    async def _poll(self, poll: phases.HealthCheckKind) -> None:
+        check = self._type.looks_alive if poll is phases.HealthCheckKind.LOOKS_ALIVE else self._type.is_alive
         detail, before_s, began_s = "the thorough health check failed", paused_s(), boot_time_s()
         async with self._calls.exclusive(poll.value):
             try:
-                result: object = await call_type(check)
+                result: object = await call_type_method(check)
             except (ResourceProblem, FacilityError) as problem:
                 alive, detail = False, safe_text(problem)
             except Exception as cause:  # noqa: BLE001 - a type may raise anything
@@ -525,11 +530,11 @@ class Instance:
             await self._poll(poll)
             return
         if not alive and self._resource_host.outages.may_have_affected(began_s):
-            await asyncio.sleep(OUTAGE_RETRY_S)
+            await asyncio.sleep(OUTAGE_RETRY_DELAY_S)
             if self.resource.phase is phases.Phase.ONLINE:
                 self._calls.spawn(poll.value, self._poll(poll))
             return
-        if not alive and poll is not phases.Poll.LOOKS_ALIVE:
+        if not alive and poll is not phases.HealthCheckKind.LOOKS_ALIVE:
             self.log(f"{poll.value} failed: {detail}", level="warning")
         self.handle_event(phases.CheckReturned(poll, alive, detail))
 
@@ -538,8 +543,8 @@ class Instance:
             if self.resource.phase is not phases.Phase.OFFLINE:
                 return
             try:
-                await self._paths.require(self.properties)
-                await call_type(self._type.prepare)
+                await self._paths.require_safe(self.properties)
+                await call_type_method(self._type.prepare)
             except Exception:  # noqa: BLE001 - a hint; what is wrong will show when it comes online
                 self._calls.log_traceback("prepare")
 
@@ -547,7 +552,7 @@ class Instance:
         reply = ControlAnswer(request_id, problem="the operation was interrupted, because the resource is being killed")
         try:
             async with self._calls.exclusive(f"control {verb}"):
-                reply = ControlAnswer(request_id, await call_type(partial(self._type.control, verb, body)))
+                reply = ControlAnswer(request_id, await call_type_method(partial(self._type.control, verb, body)))
                 encode(reply)  # raises if the result cannot be serialized
         except UnknownVerb:
             reply = ControlAnswer(request_id, problem=f"resource type {self.spec.type_name} has no operation {verb}")
@@ -563,7 +568,7 @@ class Instance:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        due_s = state_machine.deadline(self.resource)
+        due_s = state_machine.next_tick_time(self.resource)
         if due_s is not None:
             self._timer = asyncio.get_running_loop().call_later(max(due_s - running_time_s(), 0), self._tick)
 
@@ -572,7 +577,7 @@ class Instance:
         self.handle_event(phases.Tick())
 
 
-def _intervals(spec: Open, kind: type[ResourceType]) -> phases.Intervals:
-    pending_s = NEVER_S if spec.pending_timeout_ms == NEVER_MS else spec.pending_timeout_ms / 1000
-    looks_alive_s = NEVER_S if kind.manifest.watches_itself else spec.looks_alive_poll_interval_ms / 1000
-    return phases.Intervals(looks_alive_s, spec.is_alive_poll_interval_ms / 1000, pending_s)
+def _intervals(spec: Open, kind: type[ResourceType]) -> phases.ResourceTimings:
+    pending_s = INFINITE_TIMEOUT_S if spec.pending_timeout_ms == NEVER_MS else spec.pending_timeout_ms / 1000
+    looks_alive_s = INFINITE_TIMEOUT_S if kind.manifest.watches_itself else spec.looks_alive_poll_interval_ms / 1000
+    return phases.ResourceTimings(looks_alive_s, spec.is_alive_poll_interval_ms / 1000, pending_s)

@@ -13,7 +13,7 @@ Notification = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
 """The name of a notification, for logs and timeouts, and the callback that delivers it."""
 
 
-def notifications_for(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notification]:
+def spec_change_notifications(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notification]:
     """Yield, in order, the notifications that a resource type must get after a spec change.
 
     Other resources appear under their current names, or under their last names if they no longer exist.

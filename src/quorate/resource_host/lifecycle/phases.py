@@ -21,14 +21,14 @@ class Phase(enum.Enum):
     TERMINATING = "ending"
 
 
-class Poll(enum.Enum):
+class HealthCheckKind(enum.Enum):
     """The two health checks of a resource: looks-alive (quick) and is-alive (thorough)."""
 
     LOOKS_ALIVE = "looks_alive"
     IS_ALIVE = "is_alive"
 
 
-class Intervals(LocalValue):
+class ResourceTimings(LocalValue):
     """A resource's health check intervals, and its pending timeout for a start or stop without progress."""
 
     looks_alive_s: float
@@ -44,10 +44,10 @@ class LifecycleState(LocalValue):
     failure: FailureKind | None = None
 
 
-class HostedResource(LocalValue):
+class ResourceMachineState(LocalValue):
     """The lifecycle state machine's state for one resource. Times are seconds since boot, excluding suspensions."""
 
-    intervals: Intervals
+    intervals: ResourceTimings
     phase: Phase = Phase.OFFLINE
     wanted_online: bool = False
     reported: LifecycleState = LifecycleState(ReportedState.OFFLINE)
@@ -56,7 +56,7 @@ class HostedResource(LocalValue):
     last_progress_s: float = 0.0
     last_report: tuple[str, int] | None = None
     """The text and step number of the resource type's last progress report in this state."""
-    polling: Poll | None = None
+    polling: HealthCheckKind | None = None
     next_looks_alive_s: float = 0.0
     next_is_alive_s: float = 0.0
     outcome: LifecycleState = LifecycleState(ReportedState.OFFLINE)
@@ -93,7 +93,7 @@ class TerminateRequested(LocalValue):
     detail: str
 
 
-class Call(enum.Enum):
+class LifecycleMethod(enum.Enum):
     """The methods of a resource type whose return changes the resource's phase."""
 
     ONLINE = "online"
@@ -108,7 +108,7 @@ class CallReturned(LocalValue):
     return before `terminate` has started, which does not mean that the resource has stopped.
     """
 
-    call: Call
+    call: LifecycleMethod
     problem: LifecycleState | None = None
 
 
@@ -121,7 +121,7 @@ class StopFailed(LocalValue):
     detail: str
 
 
-class Progress(LocalValue):
+class ProgressReported(LocalValue):
     """Event: the resource type has reported progress of a start or stop. A repeated report is ignored."""
 
     detail: str
@@ -143,7 +143,7 @@ class FailureCleared(LocalValue):
     """Event: the resource type reports that a failure inside the still-online resource has been resolved."""
 
 
-class Locked(LocalValue):
+class LockChanged(LocalValue):
     """Event: the resource type has locked the resource for `reason`, or unlocked it if `reason` is empty."""
 
     reason: str
@@ -158,7 +158,7 @@ class MaintenanceChanged(LocalValue):
 class CheckReturned(LocalValue):
     """Event: a health check of the resource has finished."""
 
-    poll: Poll
+    poll: HealthCheckKind
     alive: bool
     detail: str = ""
 
@@ -173,11 +173,11 @@ Event = (
     | TerminateRequested
     | CallReturned
     | StopFailed
-    | Progress
+    | ProgressReported
     | FailureReported
     | FailureSuspected
     | FailureCleared
-    | Locked
+    | LockChanged
     | MaintenanceChanged
     | CheckReturned
     | Tick
@@ -201,15 +201,15 @@ class CallTerminate(LocalValue):
     """Effect: cancel the resource type's running calls, and then call its `terminate`."""
 
 
-class CallPoll(LocalValue):
+class RunHealthCheck(LocalValue):
     """Effect: start a health check."""
 
-    poll: Poll
+    poll: HealthCheckKind
 
 
 class ReportState(LocalValue):
     """Effect: report the resource's state to the daemon."""
 
 
-Effect = CallOnline | CallOffline | CallTerminate | CallPoll | ReportState
-Step = tuple[HostedResource, tuple[Effect, ...]]
+Effect = CallOnline | CallOffline | CallTerminate | RunHealthCheck | ReportState
+TransitionResult = tuple[ResourceMachineState, tuple[Effect, ...]]

@@ -8,7 +8,7 @@ import contextlib
 from quorate.sdk.resource_type import ResourceFailed
 
 
-class ProgramReports:
+class ProgramStatusTracker:
     """Tracks what a resource's programs report during one run: readiness, held locks, and completion before a stop."""
 
     def __init__(self) -> None:

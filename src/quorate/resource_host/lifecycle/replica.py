@@ -22,8 +22,8 @@ from quorate.model.resources.replication import (
     ReplicaDetails,
     ReplicaRequest,
 )
-from quorate.resource_host.lifecycle.type_calls import TypeCalls
-from quorate.resource_host.type_code import call_type, safe_text
+from quorate.resource_host.lifecycle.type_calls import ResourceTypeCaller
+from quorate.resource_host.type_code import call_type_method, safe_text
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Adoption, MembersDoNotFollow, Promotion, Replica, ReplicatedType
@@ -31,9 +31,9 @@ from quorate.sdk.resource_type import ResourceFailed
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
 REPORT_INTERVAL_S: Final = 1.0
-RETRY_S: Final = 1.0
+RETRY_INTERVAL_S: Final = 1.0
 """The delay before a failed replication command is retried."""
-FAILURE_THRESHOLD: Final = 3
+FAILURES_BEFORE_REPORTING: Final = 3
 """A replication command is reported after this many failures in a row. Failures are common while a primary starts."""
 
 
@@ -81,10 +81,12 @@ class ReplicaHost(Protocol):
         ...
 
 
-class HostedReplica:
+class ReplicaRunner:
     """Executes the daemon's replication commands on a resource's local replica, and reports the replica's state."""
 
-    def __init__(self, resource_id: str, kind: ReplicatedType, file: Path, calls: TypeCalls, host: ReplicaHost) -> None:
+    def __init__(
+        self, resource_id: str, kind: ReplicatedType, file: Path, calls: ResourceTypeCaller, host: ReplicaHost
+    ) -> None:
         """Load the replica's persistent state. Raises OSError or CorruptData."""
         self.is_running = False
         """True if a standby's programs may be running."""
@@ -96,7 +98,7 @@ class HostedReplica:
         self._step: ReplicaStep | None = None
         self._changed = asyncio.Event()
         self._write_lock = asyncio.Lock()
-        self._setting: tuple[tuple[str, ...], int] = ((), 0)
+        self._sync_config: tuple[tuple[str, ...], int] = ((), 0)
         self._order = 0
         """The sequence number of the last command that changed the synchronous replication settings."""
         self._follows = False
@@ -106,7 +108,7 @@ class HostedReplica:
         self._failures, self._problem = 0, ""
         self._logged: dict[str, str] = {}
         """The last logged failure of each of the type's methods, until the method succeeds again."""
-        self._troubled_reports = 0
+        self._problem_report_count = 0
         """How many consecutive reports have found a problem."""
         self._is_not_followed = False
         self._was_rebuilt = False
@@ -134,7 +136,7 @@ class HostedReplica:
                 self._host.report_replica(replace(self._last_report, is_not_followed=True))
             raise
         position = await self._type.position()
-        self._setting, self._since = (promotion.members, promotion.copies), position.order if position else ()
+        self._sync_config, self._since = (promotion.members, promotion.copies), position.order if position else ()
         self._changed.set()
 
     async def on_primary_stopped(self) -> None:
@@ -144,7 +146,7 @@ class HostedReplica:
         """
         self.ended()
         try:
-            position = await call_type(self._type.position)
+            position = await call_type_method(self._type.position)
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._host.log_replica_failure("position", problem)
             return
@@ -172,7 +174,7 @@ class HostedReplica:
                 self._step = self._step or step
             await self._report()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(RETRY_S if self._step is not None else REPORT_INTERVAL_S):
+                async with asyncio.timeout(RETRY_INTERVAL_S if self._step is not None else REPORT_INTERVAL_S):
                     await self._changed.wait()
 
     async def _execute(self, step: ReplicaStep) -> bool:
@@ -182,7 +184,7 @@ class HostedReplica:
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._log_failure(step.action, problem)
             self._failures += 1
-            self._problem = safe_text(problem) if self._failures >= FAILURE_THRESHOLD else ""
+            self._problem = safe_text(problem) if self._failures >= FAILURES_BEFORE_REPORTING else ""
             return False
         finally:
             self._host.update_active()
@@ -229,7 +231,7 @@ class HostedReplica:
                 self._was_rebuilt = True
             case "acknowledge":
                 in_force = await self._type.acknowledge_by(step.members, step.copies)
-                self._setting, self._since = (step.members, step.copies), in_force.order
+                self._sync_config, self._since = (step.members, step.copies), in_force.order
                 self._order = step.order
 
     async def _follow(self, primary: Replica, request: ReplicaRequest | None) -> None:
@@ -253,7 +255,9 @@ class HostedReplica:
 
         Abort if the primary changes, because it may never respond again.
         """
-        task = start_task(call_type(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception)
+        task = start_task(
+            call_type_method(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception
+        )
         try:
             while not (await asyncio.wait({task}, timeout=REPORT_INTERVAL_S))[0]:
                 if self._step is not None and self._step.primary != primary.node:
@@ -321,8 +325,8 @@ class HostedReplica:
             self._log_failure("position", problem)
             position, fits, trouble, details = None, True, safe_text(problem), EMPTY_REPLICA_DETAILS
             # The primary may be failing. If it reported no followers, none of them could take over afterwards.
-            followers = dict.fromkeys(self._setting[0] if primary else (), ())
-        self._troubled_reports = self._troubled_reports + 1 if trouble else 0
+            followers = dict.fromkeys(self._sync_config[0] if primary else (), ())
+        self._problem_report_count = self._problem_report_count + 1 if trouble else 0
         if position is not None and self._saved.complete and position.data != self._saved.data:
             await self._save(data=position.data)
             if self._changed.is_set():
@@ -340,12 +344,12 @@ class HostedReplica:
             complete=self._saved.complete and (position is not None or fits),
             has_data=has_data,
             fits=fits and not self._awaits_rebuild,
-            members=self._setting[0],
-            copies=self._setting[1],
+            members=self._sync_config[0],
+            copies=self._sync_config[1],
             order=self._order,
             since=self._since if primary else None,
             followers=followers,
-            problem=self._problem or (trouble if self._troubled_reports >= FAILURE_THRESHOLD else ""),
+            problem=self._problem or (trouble if self._problem_report_count >= FAILURES_BEFORE_REPORTING else ""),
             is_not_followed=self._is_not_followed or starts_alone,
             details=details,
             request=request,

@@ -14,14 +14,14 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 DISK_TIMEOUT_S: Final = 30.0
 
 
-class SafePaths:
+class PathSafetyChecker:
     """Checks that no unprivileged user can modify the paths in a resource's properties."""
 
     def __init__(self, manifest: Manifest) -> None:
         self._definitions = manifest.properties
         self._disk = DiskExecutor("its disk", DISK_TIMEOUT_S)
 
-    async def require(self, values: Mapping[str, PropertyValue]) -> None:
+    async def require_safe(self, values: Mapping[str, PropertyValue]) -> None:
         """Raise CannotComeOnlineHere if an unprivileged user of this node can modify a path in the properties."""
         if refusal := await unsafe_path_error(self._definitions, values, USES_CHECKED_BEFORE_START, self._disk):
             raise CannotComeOnlineHere(refusal)

@@ -1,6 +1,6 @@
 """The state machine of one resource in a resource host (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
 
-`step(resource, event, now)` returns the new state and the effects. `deadline(resource)` returns when `Tick` is due.
+`step(resource, event, now)` returns the new state and the effects. `next_tick_time(resource)` returns when `Tick` is due.
 Both are pure functions, and `resource_host.lifecycle.instance` executes the effects. Commands are not queued: the state
 only records whether the resource should be online or offline now. As soon as no call into the resource type is running,
 the resource starts or stops accordingly.
@@ -23,10 +23,8 @@ from typing import Final, assert_never
 
 from quorate.model.base import replace
 from quorate.resource_host.lifecycle.phases import (
-    Call,
     CallOffline,
     CallOnline,
-    CallPoll,
     CallReturned,
     CallTerminate,
     CheckReturned,
@@ -34,28 +32,30 @@ from quorate.resource_host.lifecycle.phases import (
     FailureCleared,
     FailureReported,
     FailureSuspected,
-    HostedResource,
+    HealthCheckKind,
+    LifecycleMethod,
     LifecycleState,
-    Locked,
+    LockChanged,
     MaintenanceChanged,
     OfflineRequested,
     OnlineRequested,
     Phase,
-    Poll,
-    Progress,
+    ProgressReported,
     ReportState,
-    Step,
+    ResourceMachineState,
+    RunHealthCheck,
     StopFailed,
     TerminateRequested,
     Tick,
+    TransitionResult,
 )
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
-MIN_UPTIME_S: Final = 5.0
+TRANSIENT_FAILURE_MIN_UPTIME_S: Final = 5.0
 """The uptime after which a failure can count as transient. A resource that fails sooner serves no clients."""
 
 
-def deadline(resource: HostedResource) -> float | None:
+def next_tick_time(resource: ResourceMachineState) -> float | None:
     """Return when the next event `Tick` is due for the resource, or None."""
     match resource.phase:
         case Phase.STARTING | Phase.STOPPING:
@@ -68,22 +68,22 @@ def deadline(resource: HostedResource) -> float | None:
             assert_never(unreachable)
 
 
-def awaited_call(phase: Phase) -> Call | None:
+def awaited_call(phase: Phase) -> LifecycleMethod | None:
     """Return the method of the resource type that must return before `phase` can end."""
     match phase:
         case Phase.STARTING:
-            return Call.ONLINE
+            return LifecycleMethod.ONLINE
         case Phase.STOPPING:
-            return Call.OFFLINE
+            return LifecycleMethod.OFFLINE
         case Phase.TERMINATING:
-            return Call.TERMINATE
+            return LifecycleMethod.TERMINATE
         case Phase.OFFLINE | Phase.ONLINE:
             return None
         case _ as unreachable:
             assert_never(unreachable)
 
 
-def step(resource: HostedResource, event: Event, now_s: float) -> Step:
+def step(resource: ResourceMachineState, event: Event, now_s: float) -> TransitionResult:
     """Return the resource's new state after an event, and the effects that the resource host must execute."""
     match event:
         case OnlineRequested():
@@ -102,16 +102,16 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
             return _call_returned(resource, problem, now_s) if call is awaited_call(resource.phase) else (resource, ())
         case StopFailed(detail):
             return _stop_failed(resource, detail, now_s)
-        case Progress(detail, number):
+        case ProgressReported(detail, number):
             return _progress_reported(resource, detail, number, now_s)
         case FailureReported(kind, detail):
             return _failure_reported(resource, kind, detail, now_s)
         case FailureSuspected():
-            return _suspected(resource)
+            return _failure_suspected(resource)
         case FailureCleared():
             return _failure_cleared(resource)
-        case Locked(reason):
-            return _locked(resource, reason)
+        case LockChanged(reason):
+            return _lock_changed(resource, reason)
         case MaintenanceChanged(on):
             return _maintenance_changed(resource, now_s, on=on)
         case CheckReturned():
@@ -122,36 +122,36 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
             assert_never(unreachable)
 
 
-def _stop_failed(resource: HostedResource, detail: str, now_s: float) -> Step:
+def _stop_failed(resource: ResourceMachineState, detail: str, now_s: float) -> TransitionResult:
     if resource.phase is not Phase.TERMINATING or resource.reported.state is ReportedState.UNABLE_TO_STOP:
         return resource, ()
     return _with_status(resource, LifecycleState(ReportedState.UNABLE_TO_STOP, detail), now_s), (ReportState(),)
 
 
-def _progress_reported(resource: HostedResource, detail: str, number: int, now_s: float) -> Step:
+def _progress_reported(resource: ResourceMachineState, detail: str, number: int, now_s: float) -> TransitionResult:
     if resource.phase not in (Phase.STARTING, Phase.STOPPING) or (detail, number) == resource.last_report:
         return resource, ()
     resource = replace(resource, last_report=(detail, number), reported=replace(resource.reported, detail=detail))
     return replace(resource, checkpoint=resource.checkpoint + 1, last_progress_s=now_s), (ReportState(),)
 
 
-def _failure_cleared(resource: HostedResource) -> Step:
+def _failure_cleared(resource: ResourceMachineState) -> TransitionResult:
     if resource.phase is not Phase.ONLINE or resource.reported.failure is None:
         return resource, ()
     return replace(resource, reported=LifecycleState(ReportedState.ONLINE)), (ReportState(),)
 
 
-def _locked(resource: HostedResource, reason: str) -> Step:
+def _lock_changed(resource: ResourceMachineState, reason: str) -> TransitionResult:
     if resource.phase is Phase.OFFLINE or resource.locked == reason:
         return resource, ()
     return replace(resource, locked=reason), (ReportState(),)
 
 
-def _with_status(resource: HostedResource, reported: LifecycleState, now_s: float) -> HostedResource:
+def _with_status(resource: ResourceMachineState, reported: LifecycleState, now_s: float) -> ResourceMachineState:
     return replace(resource, reported=reported, since_s=now_s, checkpoint=0, last_progress_s=now_s, last_report=None)
 
 
-def _start_if_wanted(resource: HostedResource, now_s: float) -> Step:
+def _start_if_wanted(resource: ResourceMachineState, now_s: float) -> TransitionResult:
     if resource.phase is Phase.OFFLINE and resource.wanted_online:
         reported = LifecycleState(ReportedState.STARTING, "coming online")
         resource = replace(resource, phase=Phase.STARTING, early_failure=None, suspected=False)
@@ -159,7 +159,7 @@ def _start_if_wanted(resource: HostedResource, now_s: float) -> Step:
     return resource, (ReportState(),)
 
 
-def _go_offline(resource: HostedResource, reason: OfflineReason, now_s: float) -> Step:
+def _go_offline(resource: ResourceMachineState, reason: OfflineReason, now_s: float) -> TransitionResult:
     match resource.phase:
         case Phase.ONLINE:
             reported = LifecycleState(ReportedState.STOPPING, f"going offline: {reason.value}")
@@ -184,7 +184,7 @@ def _go_offline(resource: HostedResource, reason: OfflineReason, now_s: float) -
             assert_never(unreachable)
 
 
-def _terminate(resource: HostedResource, outcome: LifecycleState, now_s: float) -> Step:
+def _terminate(resource: ResourceMachineState, outcome: LifecycleState, now_s: float) -> TransitionResult:
     if resource.phase is Phase.TERMINATING:
         return resource, (ReportState(),)
     reported = LifecycleState(ReportedState.STOPPING, f"ending: {outcome.detail}")
@@ -192,7 +192,7 @@ def _terminate(resource: HostedResource, outcome: LifecycleState, now_s: float) 
     return _with_status(resource, reported, now_s), (ReportState(), CallTerminate())
 
 
-def _call_returned(resource: HostedResource, problem: LifecycleState | None, now_s: float) -> Step:
+def _call_returned(resource: ResourceMachineState, problem: LifecycleState | None, now_s: float) -> TransitionResult:
     match resource.phase:
         case Phase.STARTING if problem is None and resource.early_failure is None:
             resource = replace(
@@ -232,9 +232,9 @@ def _call_returned(resource: HostedResource, problem: LifecycleState | None, now
             assert_never(unreachable)
 
 
-def _failure_reported(resource: HostedResource, kind: FailureKind, detail: str, now_s: float) -> Step:
+def _failure_reported(resource: ResourceMachineState, kind: FailureKind, detail: str, now_s: float) -> TransitionResult:
     if kind is FailureKind.TRANSIENT and (
-        resource.phase is not Phase.ONLINE or now_s < resource.since_s + MIN_UPTIME_S
+        resource.phase is not Phase.ONLINE or now_s < resource.since_s + TRANSIENT_FAILURE_MIN_UPTIME_S
     ):
         kind = FailureKind.GENERAL
     if resource.phase is Phase.STARTING and kind is not FailureKind.EMBEDDED:
@@ -248,34 +248,36 @@ def _failure_reported(resource: HostedResource, kind: FailureKind, detail: str, 
     return _terminate(replace(resource, wanted_online=False), LifecycleState(ReportedState.FAILED, detail, kind), now_s)
 
 
-def _suspected(resource: HostedResource) -> Step:
+def _failure_suspected(resource: ResourceMachineState) -> TransitionResult:
     """Start an is-alive check now.
 
     If one is already running, repeat it afterwards, because it may have started before the failure.
     """
-    if resource.phase is Phase.STARTING or (resource.phase is Phase.ONLINE and resource.polling is Poll.IS_ALIVE):
+    if resource.phase is Phase.STARTING or (
+        resource.phase is Phase.ONLINE and resource.polling is HealthCheckKind.IS_ALIVE
+    ):
         return replace(resource, suspected=True), ()
     if resource.phase is not Phase.ONLINE:
         return resource, ()
-    return replace(resource, polling=Poll.IS_ALIVE), (CallPoll(Poll.IS_ALIVE),)
+    return replace(resource, polling=HealthCheckKind.IS_ALIVE), (RunHealthCheck(HealthCheckKind.IS_ALIVE),)
 
 
-def _check_returned(resource: HostedResource, result: CheckReturned, now_s: float) -> Step:
+def _check_returned(resource: ResourceMachineState, result: CheckReturned, now_s: float) -> TransitionResult:
     if resource.phase is not Phase.ONLINE or resource.polling is not result.poll:
         return resource, ()
     looks_alive_s = now_s + resource.intervals.looks_alive_s
     match result.poll:
-        case Poll.LOOKS_ALIVE if result.alive:
+        case HealthCheckKind.LOOKS_ALIVE if result.alive:
             return replace(resource, polling=None, next_looks_alive_s=looks_alive_s), ()
-        case Poll.LOOKS_ALIVE:
-            return replace(resource, polling=Poll.IS_ALIVE), (CallPoll(Poll.IS_ALIVE),)
-        case Poll.IS_ALIVE if resource.suspected and result.alive:
-            return replace(resource, suspected=False), (CallPoll(Poll.IS_ALIVE),)
-        case Poll.IS_ALIVE if result.alive or resource.maintained:
+        case HealthCheckKind.LOOKS_ALIVE:
+            return replace(resource, polling=HealthCheckKind.IS_ALIVE), (RunHealthCheck(HealthCheckKind.IS_ALIVE),)
+        case HealthCheckKind.IS_ALIVE if resource.suspected and result.alive:
+            return replace(resource, suspected=False), (RunHealthCheck(HealthCheckKind.IS_ALIVE),)
+        case HealthCheckKind.IS_ALIVE if result.alive or resource.maintained:
             is_alive_s = now_s + resource.intervals.is_alive_s
             resource = replace(resource, polling=None, next_looks_alive_s=looks_alive_s, next_is_alive_s=is_alive_s)
             return _ignore_failure(resource, "" if result.alive else result.detail or "the health check failed")
-        case Poll.IS_ALIVE:
+        case HealthCheckKind.IS_ALIVE:
             outcome = LifecycleState(
                 ReportedState.FAILED, result.detail or "the health check failed", FailureKind.GENERAL
             )
@@ -284,7 +286,7 @@ def _check_returned(resource: HostedResource, result: CheckReturned, now_s: floa
             assert_never(unreachable)
 
 
-def _maintenance_changed(resource: HostedResource, now_s: float, *, on: bool) -> Step:
+def _maintenance_changed(resource: ResourceMachineState, now_s: float, *, on: bool) -> TransitionResult:
     if resource.maintained == on:
         return resource, ()
     resource = replace(resource, maintained=on)
@@ -295,7 +297,7 @@ def _maintenance_changed(resource: HostedResource, now_s: float, *, on: bool) ->
     return replace(resource, next_is_alive_s=now_s), (ReportState(),)
 
 
-def _ignore_failure(resource: HostedResource, detail: str) -> Step:
+def _ignore_failure(resource: ResourceMachineState, detail: str) -> TransitionResult:
     """Keep the resource online. In maintenance, report the failed health check, unless another failure is shown."""
     reported = LifecycleState(ReportedState.ONLINE, f"in maintenance, failure ignored: {detail}" if detail else "")
     if not resource.maintained or resource.reported.failure is not None or reported == resource.reported:
@@ -303,14 +305,14 @@ def _ignore_failure(resource: HostedResource, detail: str) -> Step:
     return replace(resource, reported=reported), (ReportState(),)
 
 
-def _tick(resource: HostedResource, now_s: float) -> Step:
-    due_s = deadline(resource)
+def _tick(resource: ResourceMachineState, now_s: float) -> TransitionResult:
+    due_s = next_tick_time(resource)
     if due_s is None or now_s < due_s:
         return resource, ()
     if resource.phase is Phase.ONLINE:
         # If both checks are due, only is-alive runs. A missed check is skipped (behaviours 04 §7).
-        poll = Poll.IS_ALIVE if now_s >= resource.next_is_alive_s else Poll.LOOKS_ALIVE
-        return replace(resource, polling=poll), (CallPoll(poll),)
+        poll = HealthCheckKind.IS_ALIVE if now_s >= resource.next_is_alive_s else HealthCheckKind.LOOKS_ALIVE
+        return replace(resource, polling=poll), (RunHealthCheck(poll),)
     silence = f"no progress for {resource.intervals.pending_s:g} s"
     if resource.phase is Phase.STARTING:
         outcome = LifecycleState(ReportedState.FAILED, f"{silence} while coming online", FailureKind.GENERAL)

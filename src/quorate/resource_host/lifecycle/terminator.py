@@ -10,21 +10,21 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
-from quorate.resource_host.lifecycle.type_calls import TypeCalls
-from quorate.resource_host.type_code import call_type, safe_text
+from quorate.resource_host.lifecycle.type_calls import ResourceTypeCaller
+from quorate.resource_host.type_code import call_type_method, safe_text
 from quorate.sdk.resource_type import LogLevel, ResourceType
 
-UNWIND_TIMEOUT_S: Final = 0.05
+CANCEL_WAIT_TIMEOUT_S: Final = 0.05
 """How long to wait for the resource type's canceled calls before `terminate` is called.
 
 It must be short: the profile `fast` allows only 100 ms for stopping resources after the lease has expired."""
-TERMINATE_RETRY_S: Final = 0.25
+TERMINATE_RETRY_INTERVAL_S: Final = 0.25
 """The delay before a `terminate` that raised an exception is retried."""
-MAX_FAILURES: Final = 4
+MAX_TERMINATE_FAILURES: Final = 4
 """If `terminate` fails this many times, the resource counts as unable to stop.
 
 Its programs and addresses are then removed by force, or the failure is reported."""
-FAILED_STOP_RETRY_S: Final = 2.0
+FAILED_STOP_RETRY_INTERVAL_S: Final = 2.0
 """The interval between further `terminate` calls after a failed stop.
 
 An administrator may fix the cause in the meantime."""
@@ -39,7 +39,7 @@ class Terminator:
     def __init__(
         self,
         kind: ResourceType,
-        calls: TypeCalls,
+        calls: ResourceTypeCaller,
         force_cleanup: Callable[[], Awaitable[None]],
         log: Callable[[LogLevel, str], None],
     ) -> None:
@@ -54,15 +54,17 @@ class Terminator:
         """
         cancelled = self._calls.interrupt()
         if cancelled:
-            await asyncio.wait(cancelled, timeout=UNWIND_TIMEOUT_S)
+            await asyncio.wait(cancelled, timeout=CANCEL_WAIT_TIMEOUT_S)
         failures = 0
         while not await self._try_terminate(cancelled):
             failures += 1
-            if failures >= MAX_FAILURES and may_force() and await self._try_force_cleanup():
+            if failures >= MAX_TERMINATE_FAILURES and may_force() and await self._try_force_cleanup():
                 return
-            if failures >= MAX_FAILURES:
+            if failures >= MAX_TERMINATE_FAILURES:
                 on_failure(self._problem)
-            await asyncio.sleep(TERMINATE_RETRY_S if failures < MAX_FAILURES else FAILED_STOP_RETRY_S)
+            await asyncio.sleep(
+                TERMINATE_RETRY_INTERVAL_S if failures < MAX_TERMINATE_FAILURES else FAILED_STOP_RETRY_INTERVAL_S
+            )
 
     async def _try_terminate(self, cancelled: list[asyncio.Task[Any]]) -> bool:
         """Call the type's `terminate`. Return True if all of the resource's programs and addresses are gone.
@@ -73,7 +75,7 @@ class Terminator:
             while True:
                 unwound = all(task.done() for task in cancelled)
                 try:
-                    await call_type(self._type.terminate)
+                    await call_type_method(self._type.terminate)
                 except Exception as cause:  # noqa: BLE001 - a type may raise anything, and something of it may be left
                     self._calls.log_traceback("terminate")
                     self._problem = safe_text(cause)

@@ -15,16 +15,16 @@ from typing import Any, Final, TypeVar
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.secret_registry import MAX_LOG_LENGTH
-from quorate.resource_host.type_code import call_type, safe_text
+from quorate.resource_host.type_code import call_type_method, safe_text
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem
 
-NEVER_S: Final = 10.0 * 365 * 24 * 3600
+INFINITE_TIMEOUT_S: Final = 10.0 * 365 * 24 * 3600
 
-Result = TypeVar("Result")
+ResultT = TypeVar("Result")
 
 
-class TypeCalls:
+class ResourceTypeCaller:
     """Serializes and tracks the calls into one resource's type. `log` writes to the cluster log."""
 
     def __init__(
@@ -37,7 +37,7 @@ class TypeCalls:
 
     def set_timeout(self, deadlock_timeout_ms: int) -> None:
         """Set the deadlock timeout for further method calls into the resource type."""
-        self._timeout_s = NEVER_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
+        self._timeout_s = INFINITE_TIMEOUT_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
         self._table.timeouts_s[self._resource_id] = self._timeout_s
 
     def close(self) -> None:
@@ -61,21 +61,21 @@ class TypeCalls:
         """Run `work` in its own task, which `interrupt` can cancel."""
         _ = self._start(name, work)
 
-    def _start(self, name: str, work: Coroutine[Any, Any, Result], *raises: type[Exception]) -> asyncio.Task[Result]:
+    def _start(self, name: str, work: Coroutine[Any, Any, ResultT], *raises: type[Exception]) -> asyncio.Task[ResultT]:
         task = start_task(work, f"{name} {self._resource_id}", raises=raises)
         self._running.add(task)
         task.add_done_callback(self._running.discard)
         return task
 
-    async def call(self, name: str, call: Callable[[], Awaitable[Result]]) -> Result:
+    async def call(self, name: str, call: Callable[[], Awaitable[ResultT]]) -> ResultT:
         """Run one method of the resource type under the call lock, and return its result.
 
         Its exception propagates. Raises ResourceFailed if the call was interrupted.
         """
 
-        async def work() -> Result:
+        async def work() -> ResultT:
             async with self.exclusive(name, pending=True):
-                return await call_type(call)
+                return await call_type_method(call)
 
         task = self._start(name, work(), Exception)
         await asyncio.wait({task})
