@@ -47,7 +47,7 @@ async def until(holds: Callable[[], object]) -> None:
 @pytest.fixture
 def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The agent `ocf:site:app`. As long as the file `hang` exists, it notes its process id there and waits."""
-    monkeypatch.setattr(metadata, "ROOT", tmp_path / "ocf")
+    monkeypatch.setattr(metadata, "OCF_ROOT", tmp_path / "ocf")
     monkeypatch.setattr(metadata, "METADATA_TIMEOUT_S", 100)
     path = tmp_path / "ocf/resource.d/site/app"
     path.parent.mkdir(parents=True)

@@ -23,7 +23,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources import BUILT_IN, find_manifest
+from quorate.resources import BUILT_IN_TYPES, find_manifest
 
 MODULE = "bait.module:Type"
 FILE = json.dumps({"groups": {"web": {"resources": {name: {"type": MODULE} for name in ("site", "new")}}}})
@@ -48,7 +48,7 @@ class TypesInMemory:
         return None if self.why_unusable(type_name) else find_manifest(type_name)
 
     def why_unusable(self, type_name: str) -> str:
-        if type_name in BUILT_IN:
+        if type_name in BUILT_IN_TYPES:
             return ""
         self.loaded.add(type_name)
         return "it has no manifest"
@@ -60,10 +60,10 @@ class TypesInMemory:
         self.why_unusable(type_name)
 
     def names(self) -> tuple[str, ...]:
-        return tuple(BUILT_IN)
+        return tuple(BUILT_IN_TYPES)
 
     def search(self, text: str) -> tuple[str, ...]:
-        return tuple(name for name in BUILT_IN if text in name)
+        return tuple(name for name in BUILT_IN_TYPES if text in name)
 
 
 def _with_module(kind: msgspec.inspect.Type, field: str = "") -> object:

@@ -22,8 +22,8 @@ from quorate.model.resources.resource_type import check_manifest, resolve_proper
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.quorum_storage import ClaimRefused, RaftPosition
-from quorate.resources import BUILT_IN, find_manifest
-from quorate.resources.loading.custom_types import TypeUnusable, load_from
+from quorate.resources import BUILT_IN_TYPES, find_manifest
+from quorate.resources.loading.custom_types import TypeLoadError, load_type_from
 from quorate.sdk.facilities import CannotStart, Program
 
 PAGE = Path(__file__).parents[2] / "docs/reference/paths.md"
@@ -38,7 +38,7 @@ FREE_TEXTS = {
 
 
 def all_definitions() -> list[tuple[str, PropertyDefinition]]:
-    private = [(name, one) for name in BUILT_IN for one in find_manifest(name).properties]
+    private = [(name, one) for name in BUILT_IN_TYPES for one in find_manifest(name).properties]
     return private + [(kind.name, one) for kind in PROPERTY_SCHEMAS.values() for one in kind.settable]
 
 
@@ -231,8 +231,8 @@ async def test_root_runs_no_fence_agent_that_a_user_can_replace(home: Path, tmp_
 @pytest.mark.root
 def test_root_loads_no_type_below_a_directory_of_a_user(home: Path) -> None:
     (home / "bin/own.py").touch()
-    with pytest.raises(TypeUnusable, match="user nobody can change the directory"):
-        load_from(home / "bin/own.py")
+    with pytest.raises(TypeLoadError, match="user nobody can change the directory"):
+        load_type_from(home / "bin/own.py")
 
 
 @pytest.mark.root

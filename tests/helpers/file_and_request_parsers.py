@@ -55,8 +55,8 @@ from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError
 from quorate.ports.store import RevisionCompacted
-from quorate.resources.generic_application import PID_FILE_BYTES
-from quorate.resources.stray_process import find_stray
+from quorate.resources.generic_application import MAX_PID_FILE_BYTES
+from quorate.resources.stray_process import find_unmanaged_process
 from quorate.runtime.overriding import override
 from quorate.schema.problems import ProblemDocument
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -227,7 +227,7 @@ PARSERS: Final = {
         lambda data: requested_text_width(data.decode("latin-1")), (b"text/plain; width=80",), (Refused,)
     ),
     "PID file": Parser(
-        lambda data: find_stray("/run/a.pid", data[:PID_FILE_BYTES], ["a", "b"], "/", "root"),
+        lambda data: find_unmanaged_process("/run/a.pid", data[:MAX_PID_FILE_BYTES], ["a", "b"], "/", "root"),
         (b"%d\n" % os.getpid(),),
         (CannotComeOnlineHere,),
     ),

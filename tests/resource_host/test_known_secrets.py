@@ -18,12 +18,12 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.security.secret import resource_associated_data
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.resource_host.lifecycle.instance import Instance
-from quorate.resources import BUILT_IN, find_type
+from quorate.resources import BUILT_IN_TYPES, find_type
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State
 
 KEY = generate_key()
 KEYS = read_keyring_text(KEY.decode())
-PROPERTIES = [(name, one) for name in BUILT_IN for one in find_type(name).manifest.properties]
+PROPERTIES = [(name, one) for name in BUILT_IN_TYPES for one in find_type(name).manifest.properties]
 SECRETS = [pytest.param(name, one, id=f"{name}.{one.name}") for name, one in PROPERTIES if one.secret]
 
 

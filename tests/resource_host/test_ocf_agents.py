@@ -27,7 +27,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources import UnknownType, find_type
 from quorate.resources.ocf.agent import agent_type
-from quorate.resources.ocf.metadata import AgentUnusable, parse_metadata
+from quorate.resources.ocf.metadata import AgentLoadError, parse_metadata
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from quorate.sdk.testing import run_calls
@@ -77,7 +77,7 @@ def test_metadata_of_an_agent_become_properties_and_time_limits() -> None:
 
 @pytest.mark.parametrize("text", [b"", b"<a>", b"not XML", b'<!DOCTYPE a [<!ENTITY b "b">]><a>&b;</a>'])
 def test_metadata_that_cannot_be_read_make_an_agent_unusable(text: bytes) -> None:
-    with pytest.raises(AgentUnusable, match="metadata of web"):
+    with pytest.raises(AgentLoadError, match="metadata of web"):
         parse_metadata(text, "web")
 
 

@@ -19,13 +19,13 @@ from lookalikes import lookalike
 from own_user import OWN_USER
 
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.resources import BUILT_IN, FAMILIES, find_manifest, find_type
+from quorate.resources import BUILT_IN_TYPES, TYPE_FACTORY_BY_PREFIX, find_manifest, find_type
 from quorate.resources.daemon_tracker import DaemonTracker
 from quorate.resources.existing_data import require_no_server
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.server import server_ports
-from quorate.resources.server_ports import ServerPorts
-from quorate.resources.server_processes import FINDERS, MIGRATION_MARKER_URI, ServerKey, find_server, find_vm
+from quorate.resources.server_ports import PortChecker
+from quorate.resources.server_processes import MIGRATION_MARKER_URI, SERVER_FINDERS, ServerKey, find_server, find_vm
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.memory import MemoryContext, MemorySandbox, World
@@ -34,7 +34,9 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, Resou
 PAGE = Path(__file__).parents[2] / "docs/howto/commands-by-hand.md"
 WITHOUT_LISTENING_PROCESS = {"network_name", "replicated_disk"}
 """Their `port` is that of a DNS server, and that of the kernel."""
-WITH_PORT = [name for name in BUILT_IN if find_manifest(name).find("port") and name not in WITHOUT_LISTENING_PROCESS]
+WITH_PORT = [
+    name for name in BUILT_IN_TYPES if find_manifest(name).find("port") and name not in WITHOUT_LISTENING_PROCESS
+]
 
 
 class SandboxWith(MemorySandbox):
@@ -56,14 +58,14 @@ class SandboxWith(MemorySandbox):
 
 def test_every_type_answers_the_questions_about_habits_in_a_test_and_in_the_manual() -> None:
     rows = re.findall(r"^\| `([^`]+)` (?:\| \w[^|]+){4}\|$", PAGE.read_text(), re.MULTILINE)
-    assert set(rows) == HABITS.keys() == {*BUILT_IN, *FAMILIES}
+    assert set(rows) == HABITS.keys() == {*BUILT_IN_TYPES, *TYPE_FACTORY_BY_PREFIX}
 
 
-@pytest.mark.parametrize("name", BUILT_IN)
+@pytest.mark.parametrize("name", BUILT_IN_TYPES)
 def test_node_looks_for_the_server_of_each_type_with_data(name: str) -> None:
     manifest = find_manifest(name)
     has_data = manifest.must_not_run_twice or any(one.holds_data for one in manifest.properties)
-    assert name in FINDERS or not has_data or name in {"file_system", "lvm_volume_group"}  # these have no server
+    assert name in SERVER_FINDERS or not has_data or name in {"file_system", "lvm_volume_group"}  # these have no server
 
 
 @pytest.mark.needs("postgresql")
@@ -83,42 +85,42 @@ async def test_check_of_a_node_names_the_program_that_has_the_port(name: str) ->
 async def test_only_an_own_socket_at_each_address_of_the_node_counts() -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port, own = listener.getsockname()[1], SandboxWith(os.getpid())
-        assert await ServerPorts(("127.0.0.1", "198.51.100.7"), port).fault(own) == ""
-        assert "not listen at 127.0.0.2" in await ServerPorts(("127.0.0.1", "127.0.0.2"), port).fault(own)
-        assert "not listen at 127.0.0.1" in await ServerPorts(("127.0.0.1",), port).fault(SandboxWith())
-        await ServerPorts(("127.0.0.2",), port).require_free()
+        assert await PortChecker(("127.0.0.1", "198.51.100.7"), port).listen_error(own) == ""
+        assert "not listen at 127.0.0.2" in await PortChecker(("127.0.0.1", "127.0.0.2"), port).listen_error(own)
+        assert "not listen at 127.0.0.1" in await PortChecker(("127.0.0.1",), port).listen_error(SandboxWith())
+        await PortChecker(("127.0.0.2",), port).require_free()
         with pytest.raises(CannotComeOnlineHere, match=f"uses port {port}"):
-            await ServerPorts(("127.0.0.1",), port).require_free()
+            await PortChecker(("127.0.0.1",), port).require_free()
 
 
 async def test_server_that_shares_its_port_with_another_program_has_a_fault() -> None:
     with socket.create_server(("127.0.0.1", 0), reuse_port=True) as own:
-        ports = ServerPorts(("127.0.0.1",), own.getsockname()[1])
-        assert await ports.fault(SandboxWith(os.getpid())) == ""
+        ports = PortChecker(("127.0.0.1",), own.getsockname()[1])
+        assert await ports.listen_error(SandboxWith(os.getpid())) == ""
         with socket.create_server(own.getsockname(), reuse_port=True):
-            assert "shares port" in await ports.fault(SandboxWith())
+            assert "shares port" in await ports.listen_error(SandboxWith())
             with pytest.raises(ResourceFailed, match="shares port"):
                 await ports.wait_until_listening(SandboxWith(os.getppid()))
 
 
 async def test_user_who_listens_at_the_address_of_another_node_causes_no_fault() -> None:
     with socket.create_server(("127.0.0.1", 0)) as own, socket.socket() as other:
-        ports = ServerPorts(("127.0.0.1", "198.51.100.7"), port := own.getsockname()[1])
-        assert await ports.fault(SandboxWith(os.getpid())) == ""
+        ports = PortChecker(("127.0.0.1", "198.51.100.7"), port := own.getsockname()[1])
+        assert await ports.listen_error(SandboxWith(os.getpid())) == ""
         other.setsockopt(socket.IPPROTO_IP, 15, 1)  # IP_FREEBIND
         other.bind(("198.51.100.7", port))
         other.listen()
-        assert await ports.fault(SandboxWith()) == ""
+        assert await ports.listen_error(SandboxWith()) == ""
 
 
 LATER_ADDRESS = """
 import asyncio, subprocess
-from quorate.resources.server_ports import ServerPorts
+from quorate.resources.server_ports import PortChecker
 from quorate.sdk.memory import MemorySandbox, World
 def faults_after(script):
     subprocess.run(("sh", "-ec", script), check=True)
     return [bool(asyncio.run(one.fault(MemorySandbox(World(), [], print)))) for one in ports]
-ports = [ServerPorts((address,), 5432) for address in ("192.0.2.2", "2001:db8::2")]
+ports = [PortChecker((address,), 5432) for address in ("192.0.2.2", "2001:db8::2")]
 assert not any(faults_after('''ip link add v0 type veth peer name v1; for x in lo v0 v1; do ip link set $x up; done
 ip address add 192.0.2.1/24 dev v0; ip address add 2001:db8::1/64 dev v0 nodad'''))
 assert not any(faults_after("echo 1 | tee /proc/sys/net/ipv?/ip_nonlocal_bind"))
@@ -152,7 +154,7 @@ async def test_redis_needs_one_address_of_a_name_and_no_optional_one(
                 break
         else:
             pytest.fail("no two ports are free")
-        assert (await server_ports(settings).fault(SandboxWith(os.getpid())) == "") == is_content
+        assert (await server_ports(settings).listen_error(SandboxWith(os.getpid())) == "") == is_content
 
 
 async def test_redis_is_found_through_a_link_but_its_repair_tool_is_not(tmp_path: Path) -> None:

@@ -32,7 +32,7 @@ from quorate.model.resources.replication import Lag
 from quorate.resources.postgresql import reconfiguration
 from quorate.resources.postgresql.replication import lag, rebuild, slots
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.server.disk_check import CHECK_SCRIPT
+from quorate.resources.postgresql.server.disk_check import CHECK_DISKS_SCRIPT
 from quorate.resources.postgresql.server.postmaster import DEFAULT_SOCKET_DIRECTORY
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -239,7 +239,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     (directory / "postgres").write_text(f'#!/bin/sh\nexec {PROGRAMS}/postgres "$@"\n')
     (directory / "postgres").chmod(0o755)
     await ask_as_host(first)
-    assert first.details().pending == (reconfiguration.NEW_BINARIES,)
+    assert first.details().pending == (reconfiguration.NEW_BINARIES_LABEL,)
     await first.offline()
     await first.online()
     await ask_as_host(first)
@@ -310,11 +310,11 @@ def test_lag_is_the_age_of_the_oldest_change_that_a_replica_lacks() -> None:
     lags.record(100, {"n2": 100, "n3": 100}, 500.0)
     lags.record(200, {"n2": 150}, 501.0)
     assert lags.by_node == {"n2": Lag(size_bytes=50), "n3": Lag(size_bytes=100)}, "a time without changes is no lag"
-    for second in range(1, 3 * lag.MAX_SAMPLES):
+    for second in range(1, 3 * lag.MAX_LSN_SAMPLES):
         lags.record(200 + second, {"n2": 198 + second}, 501.0 + second)
     assert lags.by_node["n2"] == Lag(size_bytes=2, age_s=1)
-    assert lags.by_node["n3"].age_s > 2 * lag.MAX_SAMPLES
-    assert len(lags._samples) <= lag.MAX_SAMPLES
+    assert lags.by_node["n3"].age_s > 2 * lag.MAX_LSN_SAMPLES
+    assert len(lags._samples) <= lag.MAX_LSN_SAMPLES
 
 
 @pytest.mark.needs("postgresql")
@@ -453,7 +453,7 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
                 rows += 1
                 await ask(node, f"INSERT INTO written VALUES ({rows}); SELECT pg_log_standby_snapshot()")
                 await ask_as_host(first, second)
-                if await ask(other, f"{slots.FAILOVER_SLOTS} AND synced") == "shop\n":
+                if await ask(other, f"{slots.FAILOVER_SLOTS_QUERY} AND synced") == "shop\n":
                     break
                 await asyncio.sleep(0.3)
         assert replicas[node].problem() == ""
@@ -476,7 +476,7 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
     await replicas.promote(1, 3, 2)
     await write_until_copied(1, 2)
 
-    monkeypatch.setattr(slots, "UNUSED_S", 0.0)
+    monkeypatch.setattr(slots, "INACTIVE_SLOT_TIMEOUT_S", 0.0)
     await second.stop_standby()
     await first.acknowledge_by((), 0)
     async with asyncio.timeout(TIMEOUT_S):
@@ -491,7 +491,7 @@ def test_interrupted_check_of_a_disk_leaves_no_foreign_file_in_a_tablespace(tmp_
         directory.mkdir(parents=True)
     (data / "PG_VERSION").write_text("15\n")
     (data / "pg_tblspc/7").symlink_to(space)
-    subprocess.run(("sh", "-c", f"rm() {{ :; }}; {CHECK_SCRIPT}", "sh", data), check=True)
+    subprocess.run(("sh", "-c", f"rm() {{ :; }}; {CHECK_DISKS_SCRIPT}", "sh", data), check=True)
     assert [path.parent.name for path in space.rglob("pgsql_tmp*")] == ["PG_15_1"]
-    subprocess.run(("sh", "-c", CHECK_SCRIPT, "sh", data), check=True)
+    subprocess.run(("sh", "-c", CHECK_DISKS_SCRIPT, "sh", data), check=True)
     assert list(tmp_path.rglob("pgsql_tmp*")) == []

@@ -26,7 +26,7 @@ from real_nodes.postgresql_replicas import (
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resources.postgresql.replication import lag
 from quorate.resources.postgresql.server import postmaster
-from quorate.resources.postgresql.server.crash import find_crash, parse_crash
+from quorate.resources.postgresql.server.crash import find_crash_in_log, parse_crash
 from quorate.resources.postgresql.server.positions import WalStatus, parse_primary_state
 from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.memory import MemoryContext
@@ -82,7 +82,7 @@ def test_end_of_each_timeline_is_sent_from_the_first_file_of_the_next(
     history = "1\t0/5000064\tno reason\n2\t0/50000C8\tno reason"
     primary = parse_primary_state([("data", "00000003", str(6 * SEGMENT), files, str(SEGMENT), history)])
     assert primary is not None
-    assert primary.can_continue(ReplicaPosition("data", (1, place))) == fits
+    assert primary.can_stream_to(ReplicaPosition("data", (1, place))) == fits
 
 
 def test_replica_gives_up_only_after_a_long_time_in_which_the_primary_answers() -> None:
@@ -102,7 +102,7 @@ def test_replica_gives_up_only_after_a_long_time_in_which_the_primary_answers() 
     )
     assert not stall.needs_rebuild("it cannot reach the primary", 1000.0)
     assert not stall.needs_rebuild("", 1001.0)
-    assert stall.needs_rebuild("", 1001.0 + lag.REBUILD_AFTER_S)
+    assert stall.needs_rebuild("", 1001.0 + lag.REBUILD_AFTER_STALL_S)
 
 
 @pytest.mark.needs("postgresql")
@@ -113,7 +113,7 @@ async def test_sealed_replica_that_cannot_reach_its_new_primary_is_stalled(
 ) -> None:
     await replicas.start(2)
     await replicas.sealed_positions(2)
-    monkeypatch.setattr(lag, "CONNECT_STALL_S", 0.0)
+    monkeypatch.setattr(lag, "CONNECT_STALL_TIMEOUT_S", 0.0)
     await replicas[2].stand_by(at(3))
     await replicas[2].position()
     assert f"cannot reach the primary on n3 (127.0.0.3, port {PORT})" in replicas[2].details().stall
@@ -197,13 +197,13 @@ def test_crash_right_after_the_start_counts(online_s: float, kind: FailureKind) 
 
 
 async def test_collected_log_counts_only_since_the_last_start(tmp_path: Path) -> None:
-    assert await find_crash(tmp_path, tmp_path) is None
+    assert await find_crash_in_log(tmp_path, tmp_path) is None
     (tmp_path / "current_logfiles").write_text("stderr today.log\n")
     killed = "LOG:  server process (PID 7) was terminated by signal 9: Killed\n"
     ready = "LOG:  database system is ready to accept connections\n"
     for text, has_crashed in ((killed + ready, False), (20_000 * ready + killed, True)):
         (tmp_path / "today.log").write_text(text)
-        assert bool(await find_crash(tmp_path, tmp_path)) == has_crashed
+        assert bool(await find_crash_in_log(tmp_path, tmp_path)) == has_crashed
 
 
 def test_slow_stop_kills_silent_clients_but_not_another_server(tmp_path: Path) -> None:
@@ -219,7 +219,7 @@ def test_slow_stop_kills_silent_clients_but_not_another_server(tmp_path: Path) -
         ]
         assert [server.stdout and server.stdout.readline() for server in servers] == ["ready\n"] * 2
         lock.write_text(f"{servers[0].pid}\n")
-        subprocess.run(shell_command(postmaster.KILL_SILENT_CLIENTS, str(lock), binary), check=False)
+        subprocess.run(shell_command(postmaster.KILL_PREAUTH_BACKENDS_SCRIPT, str(lock), binary), check=False)
         assert [server.communicate("")[0] for server in servers] == ["client: 143\nalive\n", "alive\n"]
 
 

@@ -29,7 +29,7 @@ from quorate.model.resources.properties import check_property_value
 from quorate.resources.postgresql.config.manifest import MANIFEST
 from quorate.resources.postgresql.replication.sync_standbys import caught_up_standbys
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.server.session import QueryRefused
+from quorate.resources.postgresql.server.session import QueryRejected
 from quorate.resources.redis import manifest as redis
 from quorate.sdk.replicated_type import Promotion, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -111,7 +111,7 @@ async def test_statement_that_the_server_cancels_is_repeated(replicas: Replicas)
     await session.execute("CREATE TEMPORARY SEQUENCE attempt")
     twice = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(9) WHERE nextval('attempt') < 3"
     assert await session.execute_with_retry(twice) == []
-    with pytest.raises(QueryRefused, match="division by zero"):
+    with pytest.raises(QueryRejected, match="division by zero"):
         await session.execute_with_retry("SELECT 1 / 0")
 
 

@@ -32,9 +32,9 @@ from real_nodes.postgresql_replicas import (
 )
 
 from quorate.adapters import pki
-from quorate.resources.postgresql.config.configuration import ReplicationConfig, replication_values
+from quorate.resources.postgresql.config.configuration import ReplicationConfig, replication_parameter_values
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.config.tls import HBA_METHODS, AuthMethod, Login
+from quorate.resources.postgresql.config.tls import HBA_METHODS, AuthMethod, ReplicationLogin
 from quorate.resources.postgresql.server.directories import RUN_DIRECTORY
 from quorate.resources.postgresql.server.session import QueryFailed, Session
 from quorate.sdk.replicated_type import Replica
@@ -137,9 +137,11 @@ async def check_key_replacement(replicas: Replicas) -> None:
 @pytest.mark.parametrize("proof", HBA_METHODS)
 def test_longest_description_of_a_primary_fits_into_the_buffer_of_postgresql(proof: AuthMethod, tmp_path: Path) -> None:
     settings = postgresql(1, tmp_path).read_settings(Settings)
-    primary, login = Replica("n1", ":".join(["ffff"] * 8)), Login(proof, "Quorate resource 0123456789abcdef")
+    primary, login = Replica("n1", ":".join(["ffff"] * 8)), ReplicationLogin(proof, "Quorate resource 0123456789abcdef")
     setting = ReplicationConfig(primary=primary, login=login)
-    assert 0 < len(replication_values(setting, settings, f"{RUN_DIRECTORY}/{uuid.uuid4()}", "n" * 63)[-1]) < 1024
+    assert (
+        0 < len(replication_parameter_values(setting, settings, f"{RUN_DIRECTORY}/{uuid.uuid4()}", "n" * 63)[-1]) < 1024
+    )
 
 
 async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Replicas) -> None:

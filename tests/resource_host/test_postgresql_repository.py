@@ -20,13 +20,13 @@ from servers.postgresql_programs import DEFAULTS
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
-from quorate.resources.postgresql.backups.adoption import Origin
-from quorate.resources.postgresql.backups.backups import ARCHIVER_QUERY, Backups, is_verification_due
+from quorate.resources.postgresql.backups.adoption import DataOrigin
+from quorate.resources.postgresql.backups.backups import ARCHIVER_QUERY, BackupManager, is_verification_due
 from quorate.resources.postgresql.backups.catalog import parse_catalog, parse_history
 from quorate.resources.postgresql.backups.maintenance import due_backup_type
 from quorate.resources.postgresql.backups.record import BackupRecord
-from quorate.resources.postgresql.backups.writer import Writer, last_timeline, repository_access
-from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.backups.writer import RepositoryWriter, max_restore_timeline, repository_access
+from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.session import Row
 from quorate.runtime.overriding import override
@@ -132,13 +132,13 @@ class Node:
             backup_schedule="",
             full_backup_schedule="",
         )
-        self.context, directories = MemoryContext({}, World()), Directories("id")
+        self.context, directories = MemoryContext({}, World()), DirectoryManager("id")
         self.context.processes = Shells(World())
         directories.run, directories.bindir = directory / "run", self.programs
         process = Primary(
             self.context, self.settings, directories.run, lambda: None, lambda: self.programs, lambda: "15"
         )
-        self.backups = Backups(self.context, directories, process, lambda: self.settings)
+        self.backups = BackupManager(self.context, directories, process, lambda: self.settings)
 
     def prepare(self, **files: str) -> None:
         for name, text in files.items():
@@ -154,7 +154,7 @@ class Node:
     async def keep(self) -> None:
         """Let a new primary do its work."""
         await self.backups.before_promotion()
-        await self.backups.step_as_primary()
+        await self.backups.poll_as_primary()
         await self.finish()
 
     async def finish(self) -> None:
@@ -215,7 +215,7 @@ async def test_stanza_is_upgraded_only_for_data_that_an_adoption_has_given_up(tm
     node.prepare(info=info(("full", 1, 1, 0), data=6), later=info(("full", 2, 5, 9)))
     await node.keep()
     assert "belongs to another database" in node.backups.problem
-    await node.backups.other_data.adopt(node.settings, Adoption(1, "", ("6",), 1))
+    await node.backups.adopter.adopt(node.settings, Adoption(1, "", ("6",), 1))
     await node.keep()
     await node.restore("a", RestoreTarget(), "take")
     assert node.calls("stanza") == ["stanza-upgrade"]
@@ -259,12 +259,12 @@ async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_previous_d
     assert sorted(file.name[7] + file.name[-1] for file in (other / "pg_wal").iterdir()) == ["12", "13"]
     assert (other / "pg_wal/000000010000000000000003").read_bytes() == b"y\n" * 8 + bytes(MIB - 16)
 
-    data = node.backups.other_data
-    assert await data.is_discarded(node.settings, ("7",))
+    data = node.backups.adopter
+    assert await data.has_discarded_database(node.settings, ("7",))
     for _ in range(2):  # the node has crashed before it could report
         assert await data.adopt(node.settings, Adoption(4, str(other), ("7",), 1)) == 2
         assert node.other_directories() == ["data.replaced-4"]
-    assert not await data.is_discarded(node.settings, ("7",))
+    assert not await data.has_discarded_database(node.settings, ("7",))
 
 
 async def test_restore_that_would_fill_the_disk_is_refused_and_a_plan_makes_no_directory(tmp_path: Path) -> None:
@@ -301,32 +301,32 @@ async def test_data_that_are_not_ready_cannot_be_adopted(tmp_path: Path, file: s
     node = Node(tmp_path)
     (tmp_path / file).touch()
     with pytest.raises(ResourceFailed, match=words):
-        await node.backups.other_data.adopt(node.settings, Adoption(1))
+        await node.backups.adopter.adopt(node.settings, Adoption(1))
 
 
 @pytest.mark.parametrize(
     ("known", "writer", "origin", "allowed", "timeline"),
     [
-        ({}, None, Origin(), "write", 6),  # version 1.0.0 has written the repository
-        ({}, None, Origin(number=1, given_up=("7",)), "write", 6),
-        ({}, None, Origin(number=2, given_up=("7", "5")), "read", 6),
-        ({}, None, Origin(number=1), "read", 6),
-        ({}, None, Origin(used_timeline=3), "read", 6),  # a new group on the folder of a restore
-        ({"timeline": 3}, Writer(), Origin(), "missing", 3),
-        ({"timeline": 3, "only_reads": True}, Writer(), Origin(), "read", 3),
-        ({"only_reads": True}, None, Origin(), "read", 0),
-        ({"timeline": 3, "backup": "other"}, None, Origin(), "missing", 6),
-        ({"timeline": 3}, Writer(id="own", timeline=4), Origin(), "write", 6),
-        ({"timeline": 3}, Writer(id="own", timeline=4, foreign_timeline=5), Origin(), "write", 4),
-        ({"timeline": 3}, Writer(id="other", timeline=4), Origin(), "read", 3),
-        ({}, Writer(id="other", timeline=4), Origin(), "read", 4),
+        ({}, None, DataOrigin(), "write", 6),  # version 1.0.0 has written the repository
+        ({}, None, DataOrigin(number=1, given_up=("7",)), "write", 6),
+        ({}, None, DataOrigin(number=2, given_up=("7", "5")), "read", 6),
+        ({}, None, DataOrigin(number=1), "read", 6),
+        ({}, None, DataOrigin(used_timeline=3), "read", 6),  # a new group on the folder of a restore
+        ({"timeline": 3}, RepositoryWriter(), DataOrigin(), "missing", 3),
+        ({"timeline": 3, "only_reads": True}, RepositoryWriter(), DataOrigin(), "read", 3),
+        ({"only_reads": True}, None, DataOrigin(), "read", 0),
+        ({"timeline": 3, "backup": "other"}, None, DataOrigin(), "missing", 6),
+        ({"timeline": 3}, RepositoryWriter(id="own", timeline=4), DataOrigin(), "write", 6),
+        ({"timeline": 3}, RepositoryWriter(id="own", timeline=4, foreign_timeline=5), DataOrigin(), "write", 4),
+        ({"timeline": 3}, RepositoryWriter(id="other", timeline=4), DataOrigin(), "read", 3),
+        ({}, RepositoryWriter(id="other", timeline=4), DataOrigin(), "read", 4),
     ],
 )
 def test_only_the_recorded_resource_writes_and_each_restores_its_own_timeline(
-    known: dict[str, Any], writer: Writer | None, origin: Origin, allowed: str, timeline: int
+    known: dict[str, Any], writer: RepositoryWriter | None, origin: DataOrigin, allowed: str, timeline: int
 ) -> None:
     record, catalog = BackupRecord(writer="own", **known), parse_catalog(info(("full", 1, 1, 0)))
-    assert (repository_access(record, writer, catalog, "7", origin), last_timeline(record, writer, 6)) == (
+    assert (repository_access(record, writer, catalog, "7", origin), max_restore_timeline(record, writer, 6)) == (
         allowed,
         timeline,
     )
@@ -376,7 +376,7 @@ async def test_verification_is_recorded_and_leaves_no_directory(tmp_path: Path) 
     node.prepare(info=info(("full", 2, 5, 9)), names="00000002.history", said="shutdown at recovery target")
     node.prepare(pg_isready=works, pg_checksums=works, pg_dumpall=f"{works}exit 1")
     await node.keep()
-    await node.backups.step_as_primary()
+    await node.backups.poll_as_primary()
     await node.finish()
     assert "the verification has failed" in node.backups.problem
     assert (node.backups.times, node.other_directories()) == (BackupTimes(backup_s=10), [])
@@ -394,13 +394,13 @@ def test_verification_is_due_once_and_after_a_failure_again_six_hours_later() ->
 
 async def test_disk_work_of_several_tasks_does_not_look_like_a_hanging_disk(tmp_path: Path) -> None:
     node = Node(tmp_path)
-    assert await asyncio.gather(*(node.backups.other_data.origin(str(node.data)) for _ in range(3))) == [Origin()] * 3
+    assert await asyncio.gather(*(node.backups.adopter.origin(str(node.data)) for _ in range(3))) == [DataOrigin()] * 3
 
 
-@pytest.mark.parametrize("writer", [None, Writer(id="other")])
-def test_writer_keeps_its_wal_if_the_share_of_another_database_is_mounted(writer: Writer | None) -> None:
+@pytest.mark.parametrize("writer", [None, RepositoryWriter(id="other")])
+def test_writer_keeps_its_wal_if_the_share_of_another_database_is_mounted(writer: RepositoryWriter | None) -> None:
     record = BackupRecord(writer="own", timeline=2)
-    assert repository_access(record, writer, parse_catalog(info(data=6)), "7", Origin()) == "missing"
+    assert repository_access(record, writer, parse_catalog(info(data=6)), "7", DataOrigin()) == "missing"
 
 
 @pytest.mark.parametrize(("branch", "is_own"), [("300028", True), ("200028", False)])
@@ -410,7 +410,7 @@ async def test_reader_follows_its_own_timeline_only_if_version_1_0_has_archived_
     node = Node(tmp_path)
     node.prepare(info=info(("full", 1, 1, 9)), names="00000002.history 00000003.history")
     node.prepare(pgbackrest=PGBACKREST.replace("300028", branch))
-    await node.backups.other_data.adopt(node.settings, Adoption(1, "", ("5",), 1))
+    await node.backups.adopter.adopt(node.settings, Adoption(1, "", ("5",), 1))
     await node.keep()
     plan = await node.restore("a", RestoreTarget(), "plan")
     assert ("does not follow timeline 3" in str(plan.warnings)) == is_own
@@ -426,7 +426,7 @@ async def test_interrupted_verification_does_not_begin_again_on_the_next_primary
     for runs in (1, 0):
         await node.keep()
         async with node.backups._primary()._check_lock:  # the verification waits here
-            await node.backups.step_as_primary()
+            await node.backups.poll_as_primary()
             running = len(node.backups._jobs.running("verify"))
             await node.backups.stop_all()
         assert running == runs
@@ -483,7 +483,7 @@ async def test_rest_of_a_verification_in_a_tablespace_does_not_prevent_a_new_cop
     (space / "restored-a/PG_15_1").mkdir(parents=True)
     (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{space}/restored-a")
     await node.backups.before_rebuild()
-    assert await Directories("id").check_replaceable(node.settings, [str(space)]) == (str(space),)
+    assert await DirectoryManager("id").check_replaceable(node.settings, [str(space)]) == (str(space),)
 
 
 async def test_data_with_a_server_cannot_be_adopted_even_without_its_lock(tmp_path: Path) -> None:
@@ -492,7 +492,7 @@ async def test_data_with_a_server_cannot_be_adopted_even_without_its_lock(tmp_pa
         lookalike("postgres", tmp_path / "data") as server,
         pytest.raises(ResourceFailed, match=f"process {server.pid}"),
     ):
-        await node.backups.other_data.inspect(node.settings, "")
+        await node.backups.adopter.inspect(node.settings, "")
 
 
 async def test_passphrase_without_a_cipher_is_reported(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ from servers.postgresql_programs import DEFAULTS
 
 from quorate.model.base import replace
 from quorate.resources.packages import install_hint
-from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.config.binaries import BinariesNotFound, find_bindir
 
 SOURCE = Path(__file__).parents[2] / "src"
 
@@ -32,20 +32,20 @@ def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newes
         pgdg,
         pgdg,
     ]
-    with pytest.raises(NoBinaries, match="data of PostgreSQL 18, but this node does not have this version"):
+    with pytest.raises(BinariesNotFound, match="data of PostgreSQL 18, but this node does not have this version"):
         find_bindir(DEFAULTS, "18", tmp_path)
-    with pytest.raises(NoBinaries, match="data of PostgreSQL 19, but this type needs PostgreSQL 15 to 18"):
+    with pytest.raises(BinariesNotFound, match="data of PostgreSQL 19, but this type needs PostgreSQL 15 to 18"):
         find_bindir(DEFAULTS, "19", tmp_path)
 
 
 def test_named_directory_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
     install(tmp_path / "usr/bin", "15")
     settings = replace(DEFAULTS, program_folder=str(own := tmp_path / "opt/bin"))
-    with pytest.raises(NoBinaries, match="opt/bin has none of PostgreSQL 15 to 18"):
+    with pytest.raises(BinariesNotFound, match="opt/bin has none of PostgreSQL 15 to 18"):
         find_bindir(settings, "", tmp_path)
     install(own, "18")
     assert find_bindir(settings, "", tmp_path) == own
-    with pytest.raises(NoBinaries, match="opt/bin does not have this version"):
+    with pytest.raises(BinariesNotFound, match="opt/bin does not have this version"):
         find_bindir(settings, "15", tmp_path)
 
 

@@ -31,7 +31,7 @@ from quorate.resources.postgresql.server import directories
 from quorate.resources.redis import access
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.state import RedisState, infer_lost_state
-from quorate.resources.server_processes import REDIS_IDENTITY
+from quorate.resources.server_processes import REDIS_DATASET_ID_FILE
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -211,7 +211,7 @@ async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis
         await administer(second, "FUNCTION", "FLUSH")
         await administer(second, "SHUTDOWN")
         await second.terminate()
-        Path(second._server.settings.data_folder, REDIS_IDENTITY).unlink()  # noqa: ASYNC240 - it is in memory
+        Path(second._server.settings.data_folder, REDIS_DATASET_ID_FILE).unlink()  # noqa: ASYNC240 - it is in memory
 
 
 @pytest.mark.needs("redis")
@@ -327,7 +327,7 @@ async def test_replica_that_cannot_reach_its_primary_is_stalled(
     await second.position()
     assert not second.details().stall
     await first.terminate()
-    monkeypatch.setattr("quorate.resources.redis.resource.CONNECT_STALL_S", 0.3)
+    monkeypatch.setattr("quorate.resources.redis.resource.CONNECT_STALL_TIMEOUT_S", 0.3)
     async with asyncio.timeout(TIMEOUT_S):
         while "cannot reach the primary on n1 (127.0.0.1, port" not in second.details().stall:
             await second.position()

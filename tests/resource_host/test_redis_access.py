@@ -33,7 +33,7 @@ from real_nodes.redis_replicas import (
 from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resources.redis import tls_migration
 from quorate.resources.redis.resource import Redis
-from quorate.resources.redis.server import NO_TLS, SECURED_MARKER
+from quorate.resources.redis.server import EXIT_NO_TLS_SUPPORT, TLS_ONLY_MARKER_FILE
 from quorate.sdk.memory import MemoryContext, MemoryProcesses, World
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -226,7 +226,7 @@ async def test_new_keys_need_no_restart_and_cut_off_a_replica_with_old_keys(
 async def older_server(replica: Redis, *options: str) -> AsyncIterator[None]:
     """Run the data of a replica as release 2 does: without TLS, and with one password for everything."""
     own = replica._server.settings
-    Path(own.data_folder, SECURED_MARKER).unlink(missing_ok=True)  # noqa: ASYNC240 - it is in memory
+    Path(own.data_folder, TLS_ONLY_MARKER_FILE).unlink(missing_ok=True)  # noqa: ASYNC240 - it is in memory
     words = ("--port", str(PORT), "--bind", *own.listen_addresses, "--dir", own.data_folder, "--appendonly", "yes")
     words += ("--requirepass", SECRETS["password"], "--masterauth", SECRETS["password"], "--save", "")
     words += ("--replica-announce-ip", replica.context.node, "--repl-diskless-sync-delay", "0")
@@ -269,7 +269,7 @@ async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
     for replica in (second, third):
         await replica.rebuild(at(1))
         await replica.offline()
-        Path(replica._server.settings.data_folder, SECURED_MARKER).unlink()  # noqa: ASYNC240
+        Path(replica._server.settings.data_folder, TLS_ONLY_MARKER_FILE).unlink()  # noqa: ASYNC240
     await first.offline()
     confirmed = list[str]()
     writer = asyncio.create_task(write_always(confirmed))
@@ -286,7 +286,7 @@ async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
             await ask(3, "REPLICAOF", at(2).address, str(PORT))
             for node in (1, 3):
                 await arrives(2, node, first, second)
-            monkeypatch.setattr(tls_migration, "GRACE_PERIOD_S", 0.0)
+            monkeypatch.setattr(tls_migration, "PLAINTEXT_GRACE_PERIOD_S", 0.0)
             await order_of(second)
             assert (first.problem(), "not encrypted" in second.problem()) == ("", True)
         await third.stand_by(at(2))
@@ -316,7 +316,7 @@ async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
 async def test_redis_without_tls_is_reported_with_the_remedy(tmp_path: Path) -> None:
     replica = redis(1, tmp_path)
     assert isinstance(replica.context, MemoryContext)
-    replica.context.processes = MemoryProcesses(World(answer_call=lambda *_: (NO_TLS, False)))
+    replica.context.processes = MemoryProcesses(World(answer_call=lambda *_: (EXIT_NO_TLS_SUPPORT, False)))
     await replica.open()
     with pytest.raises(CannotComeOnlineHere, match="BUILD_TLS=yes"):
         await replica.create()

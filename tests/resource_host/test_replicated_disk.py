@@ -18,8 +18,8 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.resources.replicated_disk import kernel_device
 from quorate.resources.replicated_disk.content import (
     DiskContent,
+    DrbdMetadata,
     GenerationIds,
-    Metadata,
     choose_resync,
     parse_metadata,
 )
@@ -41,12 +41,12 @@ STATES = """version: 8.4.11 (api:1/proto:86-101)
     ns:0 nr:0 dw:4 dr:0 al:9 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:0
 """
 OURS, USABLE = 7, DiskContent(size_bytes=SIZE_BYTES).usable_bytes
-SOURCE = Metadata(ancestry=GenerationIds(current=30, base=20, former=(10, 0)), size_bytes=USABLE, identity=OURS)
+SOURCE = DrbdMetadata(ancestry=GenerationIds(current=30, base=20, history=(10, 0)), size_bytes=USABLE, identity=OURS)
 
 
 def with_data(current: int, base: int = 0, *, identity: int = OURS, previous: tuple[int, ...] = ()) -> DiskContent:
-    metadata = Metadata(
-        ancestry=GenerationIds(current=current, base=base, former=previous), identity=identity, is_up_to_date=True
+    metadata = DrbdMetadata(
+        ancestry=GenerationIds(current=current, base=base, history=previous), identity=identity, is_up_to_date=True
     )
     return DiskContent(size_bytes=SIZE_BYTES, metadata=metadata, signatures=("ext4",))
 
@@ -84,13 +84,13 @@ def test_states_of_the_kernel_are_read() -> None:
 
 
 def test_drbd_9_is_refused_with_the_reason() -> None:
-    assert kernel_device.version_fault(STATES) == ""
-    assert "has DRBD 9.2.8, and only 8.4 was tried" in kernel_device.version_fault("version:        9.2.8\n")
+    assert kernel_device.drbd_version_error(STATES) == ""
+    assert "has DRBD 9.2.8, and only 8.4 was tried" in kernel_device.drbd_version_error("version:        9.2.8\n")
 
 
 def test_metadata_are_read_without_the_bit_of_the_primary() -> None:
     block = struct.pack(">7Q2I", 8, 31, 20, 11, 0, OURS, 0, 0x11, 0x8374026C).ljust(4096)
-    assert parse_metadata(block) == Metadata(
+    assert parse_metadata(block) == DrbdMetadata(
         ancestry=SOURCE.ancestry, size_bytes=4096, identity=OURS, is_up_to_date=True
     )
     assert parse_metadata(bytes(4096)) is None
@@ -231,18 +231,21 @@ def test_handler_lets_a_primary_go_on_only_with_the_mark_and_notes_a_failed_disk
 
     (tmp_path / "handler").symlink_to(Path(kernel_device.__file__).with_name("handler"))
     (marks := tmp_path / drbd.marker_directory(3).name).mkdir()
-    (marks / kernel_device.STATE_LINK).write_text("a position")
+    (marks / kernel_device.STATE_FILE_SYMLINK).write_text("a position")
     assert handle("fence-peer", drbd.resource_name(3)) == 1
     assert handle("before-resync-source", marks.name) == 0
 
     (marks / drbd.STANDALONE_ALLOWED_MARKER).touch()
     assert handle("fence-peer", drbd.resource_name(3)) == 7
     handle("local-io-error", marks.name)
-    assert (marks / kernel_device.STATE_LINK).read_text() == "a position", "it has the only copy"
+    assert (marks / kernel_device.STATE_FILE_SYMLINK).read_text() == "a position", "it has the only copy"
 
     (marks / drbd.STANDALONE_ALLOWED_MARKER).unlink()
     handle("local-io-error", marks.name)
-    assert ((marks / kernel_device.STATE_LINK).read_text(), (marks / kernel_device.FAILED).exists()) == ("", True)
+    assert (
+        (marks / kernel_device.STATE_FILE_SYMLINK).read_text(),
+        (marks / kernel_device.DISK_FAILED_MARKER).exists(),
+    ) == ("", True)
 
 
 async def test_primary_gives_up_a_disk_that_hangs_only_if_the_standby_has_every_write() -> None:

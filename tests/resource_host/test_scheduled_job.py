@@ -14,7 +14,7 @@ from quorate.model.base import decode, encode, replace
 from quorate.model.resources.job_runs import MAX_STORED_RUNS, JobRun, JobRuns, job_runs_key
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.resources.job_schedule import MAX_ATTEMPTS, NextRun, next_run, schedule_problem
+from quorate.resources.job_schedule import MAX_RUN_ATTEMPTS, NextRun, next_run, schedule_problem
 from quorate.resources.scheduled_job import MANIFEST, ScheduledJob
 from quorate.sdk.facilities import ProgramEnd
 from quorate.sdk.memory import MemoryContext, World
@@ -66,7 +66,7 @@ def test_interrupted_run_is_repeated_only_if_the_administrator_wants_it_and_not_
     known = JobRuns(since_s=MIDNIGHT_S, runs=(run(),))
     assert following(known, now_s) == NextRun(AT_TWO_S + DAY_S, AT_TWO_S + DAY_S, "scheduled")
     assert following(known, now_s, repeats=True) == NextRun(AT_TWO_S, now_s, "repeated")
-    often = JobRuns(since_s=MIDNIGHT_S, runs=(run(),) * MAX_ATTEMPTS)
+    often = JobRuns(since_s=MIDNIGHT_S, runs=(run(),) * MAX_RUN_ATTEMPTS)
     assert following(often, now_s, repeats=True) == NextRun(AT_TWO_S + DAY_S, AT_TWO_S + DAY_S, "scheduled")
 
 

@@ -13,8 +13,8 @@ from misbehaving_types import RaisesOnline, WellBehaved
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.resources import (
-    BUILT_IN,
-    FAMILIES,
+    BUILT_IN_TYPES,
+    TYPE_FACTORY_BY_PREFIX,
     UnknownType,
     find_type,
     generic_application,
@@ -40,7 +40,7 @@ NOT_GIVEN: dict[str, PropertyValue] = {"way": "arp", "subnet_mask": "", "network
 
 def test_every_built_in_type_and_family_has_a_case_for_the_kit() -> None:
     needs_own_kernel = {"replicated_disk"}  # tests/lab/virtual has its tests
-    assert CASES.keys() == {*BUILT_IN, *FAMILIES} - needs_own_kernel
+    assert CASES.keys() == {*BUILT_IN_TYPES, *TYPE_FACTORY_BY_PREFIX} - needs_own_kernel
 
 
 @pytest.mark.parametrize("name", [name for name, case in BY_TYPE.items() if case.in_memory])
@@ -111,7 +111,7 @@ def test_manifest_with_unknown_kinds_of_handles_is_not_valid() -> None:
         assert [problem.code for problem in check_manifest(manifest)] == ["handle_kinds_wrong"]
 
 
-@pytest.mark.parametrize("name", BUILT_IN)
+@pytest.mark.parametrize("name", BUILT_IN_TYPES)
 def test_every_built_in_type_is_found_by_its_name_and_has_a_valid_manifest(name: str) -> None:
     assert find_type(name).manifest.name == name
     assert check_manifest(find_type(name).manifest) == ()

@@ -13,7 +13,7 @@ import pytest
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.generic_application import GenericApplication
 from quorate.resources.ip_address import IpAddress
-from quorate.resources.stray_process import _command_line, _runs
+from quorate.resources.stray_process import _command_line, _has_command_line
 from quorate.sdk.facilities import ServiceAddress
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -68,7 +68,7 @@ async def test_process_in_the_pid_file_is_not_ended_if_it_is_another_program(
 def test_process_that_ends_during_the_check_is_not_the_program() -> None:
     with subprocess.Popen(["true"]) as process:
         process.wait()
-    assert not _runs(process.pid, _command_line(process.pid), ["true"])
+    assert not _has_command_line(process.pid, _command_line(process.pid), ["true"])
 
 
 async def test_process_of_another_user_is_reported_but_not_ended(stray: tuple[subprocess.Popen[bytes], Path]) -> None:

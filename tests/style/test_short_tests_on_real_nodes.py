@@ -10,7 +10,7 @@ from typing import get_args
 import pytest
 
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QuorumModel, QuorumStorageKind
-from quorate.resources import BUILT_IN, FAMILIES
+from quorate.resources import BUILT_IN_TYPES, TYPE_FACTORY_BY_PREFIX
 
 ROOT = Path(__file__).parents[2]
 LEFT_OUT = re.compile(r"mark\.(soak|skip|xfail)|\bfirst\(|\bvariant\b")
@@ -24,7 +24,9 @@ def subjects() -> set[str]:
     promises = {f"promise {number}" for number in re.findall(r"^(\d+)\. \*\*", section, re.MULTILINE)}
     assert promises, "the list of promises has moved"
     tie_breakers = set(get_args(QuorumStorageKind)) - LIGHT_WITNESS_STORAGE_KINDS - {""}
-    types = {*BUILT_IN, *FAMILIES} - {"replicated_disk"}  # DRBD needs its own kernel: the soak has virtual machines
+    types = {*BUILT_IN_TYPES, *TYPE_FACTORY_BY_PREFIX} - {
+        "replicated_disk"
+    }  # DRBD needs its own kernel: the soak has virtual machines
     return {*promises, *get_args(QuorumModel), *tie_breakers, "fencing", "watchdog", "shared disk", *types}
 
 

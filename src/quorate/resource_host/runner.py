@@ -55,7 +55,7 @@ from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.type_code import safe_text
 from quorate.resource_host.type_limits import TypeLimits
 from quorate.resource_host.watchdog_thread import WatchdogThread
-from quorate.resources import UnknownType, find_type, is_agent
+from quorate.resources import UnknownType, find_type, is_ocf_agent_type
 from quorate.runtime.clock import boot_time_s, paused_s, set_pause_counter
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -428,7 +428,7 @@ class ResourceHostRunner:
         if opening is not None:  # a previous daemon may have sent it; never run two instances of a resource
             opening.add_done_callback(lambda _: self._open(command))
             return
-        if is_agent(command.type_name) and not is_read:
+        if is_ocf_agent_type(command.type_name) and not is_read:
             self._opening[command.resource_id] = start_task(self._read_and_open(command), f"read {command.type_name}")
             return
         try:

@@ -14,7 +14,7 @@ from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest
 from quorate.sdk.resource_type import ResourceType
 
-BUILT_IN: Final = {
+BUILT_IN_TYPES: Final = {
     "cloud_address": "quorate.resources.cloud.resource:CloudAddress",
     "container": "quorate.resources.container:Container",
     "generic_application": "quorate.resources.generic_application:GenericApplication",
@@ -54,7 +54,7 @@ _WSFC_NAMES: Final = {
 }
 
 
-FAMILIES: Final = {
+TYPE_FACTORY_BY_PREFIX: Final = {
     "systemd:": "quorate.resources.systemd_unit:unit_type",
     "ocf:": "quorate.resources.ocf.agent:agent_type",
     REPLICATED_OCF_TYPE_PREFIX: "quorate.resources.ocf.replica:replicated_agent_type",
@@ -72,7 +72,7 @@ class UnknownType(Exception):
 def built_in_name(type_name: str) -> str:
     """Return the canonical name of a built-in resource type (`ip_address` for `IP Address`), or "" for others."""
     name = _WSFC_NAMES.get(type_name.casefold(), type_name)
-    return name if name in BUILT_IN else ""
+    return name if name in BUILT_IN_TYPES else ""
 
 
 def find_type(type_name: str) -> type[ResourceType]:
@@ -82,10 +82,10 @@ def find_type(type_name: str) -> type[ResourceType]:
     (`custom_types`).
     """
     if name := built_in_name(type_name):
-        built_in: type[ResourceType] = _import_object(BUILT_IN[name])
+        built_in: type[ResourceType] = _import_object(BUILT_IN_TYPES[name])
         return built_in
     try:
-        found: type[ResourceType] = _import_object(_family(type_name) or CUSTOM_TYPE_LOADER)(type_name)
+        found: type[ResourceType] = _import_object(_factory_path(type_name) or CUSTOM_TYPE_LOADER)(type_name)
     except ValueError as problem:
         raise UnknownType(str(problem)) from problem
     return found
@@ -96,28 +96,28 @@ def find_manifest(type_name: str) -> Manifest:
 
     The manifest of a custom type is read in a subprocess, which can take seconds.
     """
-    if built_in_name(type_name) or _family(type_name):
+    if built_in_name(type_name) or _factory_path(type_name):
         return find_type(type_name).manifest
-    from quorate.resources.loading.custom_types import TypeUnusable, read_manifest
+    from quorate.resources.loading.custom_types import TypeLoadError, read_manifest
 
     try:
         return read_manifest(type_name)
-    except TypeUnusable as problem:
+    except TypeLoadError as problem:
         raise UnknownType(str(problem)) from problem
 
 
-def is_agent(type_name: str) -> bool:
+def is_ocf_agent_type(type_name: str) -> bool:
     """Return True if the resource type wraps an OCF agent. Loading such a type may execute the agent."""
     return type_name.startswith(("ocf:", REPLICATED_OCF_TYPE_PREFIX))
 
 
 def needs_subprocess(type_name: str) -> bool:
     """Return True if reading the manifest of this resource type may start a subprocess."""
-    return is_agent(type_name) or not (built_in_name(type_name) or _family(type_name))
+    return is_ocf_agent_type(type_name) or not (built_in_name(type_name) or _factory_path(type_name))
 
 
-def _family(type_name: str) -> str:
-    return next((path for beginning, path in FAMILIES.items() if type_name.startswith(beginning)), "")
+def _factory_path(type_name: str) -> str:
+    return next((path for beginning, path in TYPE_FACTORY_BY_PREFIX.items() if type_name.startswith(beginning)), "")
 
 
 def _import_object(path: str) -> Any:  # noqa: ANN401 - a class or a function

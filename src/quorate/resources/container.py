@@ -23,19 +23,24 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.packages import install_hint
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_processes import container_name
-from quorate.resources.shared_properties import ENVIRONMENT, SECRET_ENVIRONMENT, limit_properties, number_property
+from quorate.resources.shared_properties import (
+    ENVIRONMENT_PROPERTY,
+    SECRET_ENVIRONMENT_PROPERTY,
+    number_property,
+    process_limit_properties,
+)
 from quorate.runtime.overriding import override
 from quorate.runtime.proxy import Proxy
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
-CALL_TIMEOUT_MS: Final = 60_000
-IMAGE_TIMEOUT_MS: Final = 600_000
+PODMAN_TIMEOUT_MS: Final = 60_000
+IMAGE_PULL_TIMEOUT_MS: Final = 600_000
 RESERVED_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
 )
 """Options of `podman run` that this type sets itself, or that would restart the container or run it elsewhere."""
-_ID: Final = re.compile(r"[0-9a-f]{64}")
+_CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
 
 MANIFEST: Final = Manifest(
     name="container",
@@ -70,8 +75,8 @@ MANIFEST: Final = Manifest(
             default="",
             words="command with its arguments, quoted as in a shell; empty: the command of the image",
         ),
-        ENVIRONMENT,
-        SECRET_ENVIRONMENT,
+        ENVIRONMENT_PROPERTY,
+        SECRET_ENVIRONMENT_PROPERTY,
         PropertyDefinition(
             name="volumes",
             kind=PropertyKind.STRINGS,
@@ -106,7 +111,7 @@ MANIFEST: Final = Manifest(
             default=10,
             maximum=3600,
         ),
-        *limit_properties("container"),
+        *process_limit_properties("container"),
     ),
 )
 
@@ -170,7 +175,7 @@ class Container(SandboxedService):
         if (await self._podman(*has_image)).exit_code == 0:
             return
         source = ("load", "--quiet", "--input", settings.archive) if settings.archive else ("pull", settings.image)
-        step = self._podman(*source, timeout_ms=IMAGE_TIMEOUT_MS)
+        step = self._podman(*source, timeout_ms=IMAGE_PULL_TIMEOUT_MS)
         result = await wait_with_progress(self.context, "the node gets the image", step)
         if result.exit_code != 0:
             raise CannotComeOnlineHere(f"this node has no image {settings.image}, and cannot get it: {result.text}")
@@ -203,14 +208,14 @@ class Container(SandboxedService):
             uses_cluster=False,
         )
         assert self._sandbox is not None
-        result = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
+        result = await self._sandbox.call(program, limit_ms=PODMAN_TIMEOUT_MS)
         if result.exit_code != 0 and "conmon exited prematurely" in result.text:
             # Podman 5 fails once when it notices that the previous container was killed.
-            result = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
+            result = await self._sandbox.call(program, limit_ms=PODMAN_TIMEOUT_MS)
         if result.exit_code != 0:
             raise ResourceFailed(f"the container did not start: {result.text}")
         for line in result.output.splitlines():
-            if not _ID.fullmatch(line):  # early output of the container
+            if not _CONTAINER_ID.fullmatch(line):  # early output of the container
                 self.context.log(line)
 
     @override
@@ -220,7 +225,7 @@ class Container(SandboxedService):
             self._left_processes = False
             grace_s = self.read_settings(Settings).stop_grace_s
             argv = ("rm", "--force", "--ignore", "--time", str(grace_s), self._name)
-            step = self._podman(*argv, timeout_ms=grace_s * 1000 + CALL_TIMEOUT_MS)
+            step = self._podman(*argv, timeout_ms=grace_s * 1000 + PODMAN_TIMEOUT_MS)
             try:
                 result = await wait_with_progress(self.context, "waiting for the container to stop", step)
                 problem = result.text if result.exit_code != 0 else ""
@@ -243,7 +248,7 @@ class Container(SandboxedService):
             return False
         raise ResourceFailed(f"the container has stopped with exit code {result.text}")
 
-    async def _podman(self, *argv: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
+    async def _podman(self, *argv: str, timeout_ms: int = PODMAN_TIMEOUT_MS) -> CallEnd:
         assert self._sandbox is not None
         proxy = Proxy.from_environment().for_programs() if argv[0] == "pull" else {}
         program = Program(arguments=("podman", *argv), environment=proxy, user="", uses_cluster=False)

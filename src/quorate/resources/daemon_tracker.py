@@ -19,11 +19,11 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import Sandbox
 from quorate.sdk.resource_type import ResourceFailed
 
-TOOLS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
-INITIAL_SCANS: Final = 3
+GENERIC_PROGRAMS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
+INITIAL_SCAN_COUNT: Final = 3
 """How many health checks after a start record the service's processes. One is not enough, because a wrapper can exec
 the real program after the start has returned."""
-OVERLAP_S: Final = 5.0
+MAX_RESTART_OVERLAP_S: Final = 5.0
 """How long before a daemon exits a similar process may have started and still be taken for its restart."""
 
 
@@ -31,7 +31,7 @@ class DaemonTracker:
     """Records the daemons in a resource's sandbox, to recognize one that is restarted outside of it."""
 
     def __init__(self) -> None:
-        self.outside = ""
+        self.escaped_daemon = ""
         """The name and PID of a daemon that was restarted outside the sandbox, or ""."""
         self._known = set[tuple[tuple[int, str], tuple[str, ...]]]()
         self._scans = 0
@@ -44,10 +44,10 @@ class DaemonTracker:
 
     async def check(self, sandbox: Sandbox) -> None:
         """Raise ResourceFailed if the daemon runs outside the sandbox. Call this after a successful status check."""
-        if self._exited_s is not None or (sandbox.running and self._scans < INITIAL_SCANS):
+        if self._exited_s is not None or (sandbox.running and self._scans < INITIAL_SCAN_COUNT):
             await in_thread(self._scan, sandbox)
-        if self.outside:
-            raise ResourceFailed(f"somebody has restarted it outside the cluster, as {self.outside}")
+        if self.escaped_daemon:
+            raise ResourceFailed(f"somebody has restarted it outside the cluster, as {self.escaped_daemon}")
 
     def _scan(self, sandbox: Sandbox) -> None:
         exited_s, self._exited_s = self._exited_s, None
@@ -56,13 +56,13 @@ class DaemonTracker:
         self._known, self._scans = self._known | own, self._scans + 1
         if exited_s is None:
             return
-        since = (exited_s - OVERLAP_S) * os.sysconf("SC_CLK_TCK")
+        since = (exited_s - MAX_RESTART_OVERLAP_S) * os.sysconf("SC_CLK_TCK")
         gone = self._known - own
         for one in filter(None, map(read_process, process_ids())):
             kind = _kind(one) if one.start_ticks >= since and not one.is_dying else None
             is_alike = any(kind == known and _command(one) == command for known, command in gone)
             if is_alike and is_managed(one, os.getppid()) is False:
-                self.outside = printable_text(f"{one.name} (process {one.pid})")
+                self.escaped_daemon = printable_text(f"{one.name} (process {one.pid})")
                 break
         self._known = own if sandbox.running else set()
 
@@ -79,7 +79,10 @@ def _command(process: Process) -> tuple[str, ...]:
     Return () for others: a daemon is still the same one with different arguments, as after `haproxy -sf`.
     """
     with contextlib.suppress(OSError):
-        if INTERPRETER_PATTERN.fullmatch(name := process.executable()) or name in {*WRAPPER_PROGRAMS, *TOOLS}:
+        if INTERPRETER_PATTERN.fullmatch(name := process.executable()) or name in {
+            *WRAPPER_PROGRAMS,
+            *GENERIC_PROGRAMS,
+        }:
             program, *arguments = process.arguments()
             return program.rpartition("/")[2].strip(), *filter(None, arguments)
     return ()

@@ -9,9 +9,9 @@ from quorate.resources.server_processes import ServerKey, find_server
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow
 
-SEARCH_TIMEOUT_S: Final = 30.0
+SERVER_SEARCH_TIMEOUT_S: Final = 30.0
 
-TAKE_OVER: Final = PropertyDefinition(
+TAKE_OVER_PROPERTY: Final = PropertyDefinition(
     name="take_over",
     kind=PropertyKind.BOOLEAN,
     default=False,
@@ -25,7 +25,7 @@ async def require_no_server(key: ServerKey) -> None:
     The error is temporary because the Quorate daemon may stop that server shortly (decision 0298).
     """
     try:
-        found = await DiskExecutor(f"the disk of {key.place}", SEARCH_TIMEOUT_S).run(lambda: find_server(key))
+        found = await DiskExecutor(f"the disk of {key.place}", SERVER_SEARCH_TIMEOUT_S).run(lambda: find_server(key))
     except DiskNotResponding as problem:
         raise CannotComeOnlineHere(str(problem)) from problem
     if found is not None:

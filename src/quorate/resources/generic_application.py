@@ -22,13 +22,13 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.shared_properties import (
-    ENVIRONMENT,
-    SECRET_ENVIRONMENT,
-    limit_properties,
+    ENVIRONMENT_PROPERTY,
+    SECRET_ENVIRONMENT_PROPERTY,
     ms_property,
     number_property,
+    process_limit_properties,
 )
-from quorate.resources.stray_process import find_stray
+from quorate.resources.stray_process import find_unmanaged_process
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import first_of
 from quorate.sdk.facilities import CannotLimit, CannotStart, Program, ProgramEnd, RunningProgram
@@ -36,7 +36,7 @@ from quorate.sdk.files import SmallFile
 from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 
-PID_FILE_BYTES: Final = 32
+MAX_PID_FILE_BYTES: Final = 32
 """How many bytes to read from a PID file. The PID comes first; some programs write more after it."""
 
 MANIFEST: Final = Manifest(
@@ -67,8 +67,8 @@ MANIFEST: Final = Manifest(
             default="/",
             words="directory in which the program starts",
         ),
-        ENVIRONMENT,
-        SECRET_ENVIRONMENT,
+        ENVIRONMENT_PROPERTY,
+        SECRET_ENVIRONMENT_PROPERTY,
         PropertyDefinition(
             name="user",
             kind=PropertyKind.STRING,
@@ -134,7 +134,7 @@ MANIFEST: Final = Manifest(
             default=0,
             maximum=1_048_576,
         ),
-        *limit_properties("program"),
+        *process_limit_properties("program"),
     ),
 )
 
@@ -203,8 +203,10 @@ class GenericApplication(ResourceType):
         arguments = shlex.split(settings.command_line)
         return await self._pid_file.read(
             settings.pid_file,
-            PID_FILE_BYTES,
-            lambda content: find_stray(settings.pid_file, content, arguments, settings.working_folder, settings.user),
+            MAX_PID_FILE_BYTES,
+            lambda content: find_unmanaged_process(
+                settings.pid_file, content, arguments, settings.working_folder, settings.user
+            ),
         )
 
     @override

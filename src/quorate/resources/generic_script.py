@@ -21,7 +21,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.sandboxed_service import SandboxedService
-from quorate.resources.shared_properties import ENVIRONMENT, ms_property
+from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, ms_property
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -65,7 +65,7 @@ MANIFEST: Final = Manifest(
             example="user=www-data; a script that needs all rights has user=root",
             words="user that runs the script",
         ),
-        ENVIRONMENT,
+        ENVIRONMENT_PROPERTY,
         _timeout_property("start", 60_000),
         _timeout_property("stop", 60_000),
         _timeout_property("status", 10_000),
@@ -157,8 +157,8 @@ class GenericScript(SandboxedService):
     @override
     async def terminate(self) -> None:
         """Kill all processes. A daemon restarted outside the sandbox is first stopped through the script."""
-        if self._sandbox is not None and self._daemons.outside:
-            self._daemons.outside = ""
+        if self._sandbox is not None and self._daemons.escaped_daemon:
+            self._daemons.escaped_daemon = ""
             with contextlib.suppress(FacilityError):  # the next start calls `stop`, too
                 await self._call("stop", self.read_settings(Settings).stop_limit_ms)
         await super().terminate()

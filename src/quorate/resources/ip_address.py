@@ -36,9 +36,9 @@ from quorate.sdk.resource_type import (
     UnknownVerb,
 )
 
-MAX_CHECK_PROBE_MS: Final = 300
+NODE_CHECK_PROBE_TIMEOUT_MS: Final = 300
 """The maximum duration of the duplicate address probe in `check_node`."""
-ONLY_ARP: Final = ("way", ("arp",))
+ARP_MODE_CONDITION: Final = ("way", ("arp",))
 
 MANIFEST: Final = Manifest(
     name="ip_address",
@@ -72,7 +72,7 @@ MANIFEST: Final = Manifest(
         ),
         PropertyDefinition(
             name="subnet_mask",
-            only_with=ONLY_ARP,
+            only_with=ARP_MODE_CONDITION,
             reference_alias="SubnetMask",
             kind=PropertyKind.STRING,
             form=PropertyForm.IPV4_MASK,
@@ -92,7 +92,7 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="network",
             reference_alias="Network",
-            only_with=ONLY_ARP,
+            only_with=ARP_MODE_CONDITION,
             kind=PropertyKind.STRING,
             default="",
             words="name of a network interface, or a network as address/n; empty: the interface with an address in "
@@ -124,7 +124,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The private properties of an IP Address, as typed values."""
 
     address: str
-    way: str
+    mode: str
     subnet_mask: str
     prefix_length: int
     network: str
@@ -135,11 +135,11 @@ class Settings(msgspec.Struct, frozen=True):
     @property
     def probe_enabled(self) -> bool:
         """Return True if duplicate address detection is on. Never if routed: some clouds answer every probe."""
-        return self.way == "arp" and self.probe_limit_ms > 0
+        return self.mode == "arp" and self.probe_limit_ms > 0
 
     def prefix_bits(self) -> int:
         """Return the prefix length, set directly or by the subnet mask, or 0 if neither is set."""
-        if self.way == "routed":
+        if self.mode == "routed":
             return ipaddress.ip_address(self.address).max_prefixlen
         if self.prefix_length or not self.subnet_mask:
             return self.prefix_length
@@ -171,7 +171,9 @@ class IpAddress(ResourceType):
         if not settings.probe_enabled:
             return (found,)
         try:
-            owner = await self.context.addresses.probe(address, min(settings.probe_limit_ms, MAX_CHECK_PROBE_MS))
+            owner = await self.context.addresses.probe(
+                address, min(settings.probe_limit_ms, NODE_CHECK_PROBE_TIMEOUT_MS)
+            )
         except FacilityError:
             return (found,)
         owner = self.context.node if self.context.addresses.present(address) else owner
@@ -216,7 +218,7 @@ class IpAddress(ResourceType):
         address = self._find_interface(settings)
         self._address = address
         await self.context.addresses.protect(address)
-        owner = await self._owner(address, settings)
+        owner = await self._conflicting_mac(address, settings)
         if owner is not None:
             self.context.report_found(f"{address.address} is already in use on this network by {owner}")
             raise ResourceFailed(f"{address.address} is already in use on this network by {owner}")
@@ -227,7 +229,7 @@ class IpAddress(ResourceType):
                 level="warning",
             )
         await self.context.addresses.add(address, self._on_loss, settings.interface_wait_ms)
-        if settings.way == "arp":
+        if settings.mode == "arp":
             self.context.addresses.announce(address)
         if self._unverified:
             self._verification = start_task(self._verify(address, settings.probe_limit_ms), "second probe")
@@ -279,7 +281,7 @@ class IpAddress(ResourceType):
             raise UnknownVerb(verb)
         if self._address is None:
             raise ResourceFailed("the address is not online on this node")
-        if self.read_settings(Settings).way == "arp":
+        if self.read_settings(Settings).mode == "arp":
             self.context.addresses.announce(self._address)
         return None
 
@@ -291,7 +293,7 @@ class IpAddress(ResourceType):
         if bits > address.max_prefixlen:
             raise CannotComeOnlineAnywhere(f"prefix_length {bits} is too long for {address}")
         try:
-            network = "lo" if settings.way == "routed" else settings.network
+            network = "lo" if settings.mode == "routed" else settings.network
             found = self.context.addresses.find_interface(settings.address, bits, network)
         except NoInterface as problem:
             raise MissingForNow(str(problem)) from problem
@@ -303,7 +305,7 @@ class IpAddress(ResourceType):
         owner = await self.context.addresses.probe(address, timeout_ms)
         return owner, asyncio.get_running_loop().time()
 
-    async def _owner(self, address: ServiceAddress, settings: Settings) -> str | None:
+    async def _conflicting_mac(self, address: ServiceAddress, settings: Settings) -> str | None:
         if not settings.probe_enabled:
             self._unverified = False
             return None

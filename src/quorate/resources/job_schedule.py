@@ -18,13 +18,13 @@ from cronsim import CronSim, CronSimError
 from quorate.model.base import LocalValue
 from quorate.model.resources.job_runs import MAX_STORED_RUNS, JobRuns, RunCause
 
-LATE_AFTER_S: Final = 5.0
+LATE_RUN_THRESHOLD_S: Final = 5.0
 """A run that starts more than this long after its scheduled time is shown as late."""
-MAX_ATTEMPTS: Final = 3
+MAX_RUN_ATTEMPTS: Final = 3
 """The maximum number of starts for one scheduled run. A job that crashes its node must not be retried forever."""
-NODE_ZONE: Final = Path("/etc/localtime")
+LOCALTIME_PATH: Final = Path("/etc/localtime")
 
-MACROS: Final = {
+CRON_MACROS: Final = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
     "@midnight": "0 0 * * *",
@@ -51,7 +51,7 @@ class NextRun(LocalValue):
 def schedule_problem(schedule: str, time_zone: str) -> str:
     """Return why a schedule or time zone is invalid, or "" if both are valid."""
     try:
-        next(_times(_expand_macro(schedule), read_zone(time_zone), 0.0))
+        next(_times(_expand_macro(schedule), read_time_zone(time_zone), 0.0))
     except CronSimError as problem:
         return f"{schedule!r} is not a schedule: {str(problem).lower()}. {_SYNTAX_HINT}"
     except StopIteration:
@@ -61,12 +61,12 @@ def schedule_problem(schedule: str, time_zone: str) -> str:
     return ""
 
 
-def read_zone(name: str) -> tzinfo:
+def read_time_zone(name: str) -> tzinfo:
     """Return the time zone with this name, or that of this node for "". Raises ZoneInfoNotFoundError and ValueError."""
     if name:
         return zoneinfo.ZoneInfo(name)
     try:
-        with NODE_ZONE.open("rb") as file:
+        with LOCALTIME_PATH.open("rb") as file:
             return zoneinfo.ZoneInfo.from_file(file)
     except FileNotFoundError:
         return UTC
@@ -88,7 +88,7 @@ def next_run(
     last = history.runs[-1] if history.runs else None
     if last is not None and repeats and not last.result:
         attempts = sum(1 for run in history.runs if run.due_s == last.due_s)
-        if attempts < MAX_ATTEMPTS:
+        if attempts < MAX_RUN_ATTEMPTS:
             return NextRun(last.due_s, now_s, "repeated", last.local_time)
     schedule = _expand_macro(schedule)
     cutoff_s, has_fixed_hours = history_cutoff_s(history), not schedule.split()[-4].startswith("*")
@@ -97,9 +97,11 @@ def next_run(
         """Return the run for a scheduled time, or None if it must not start."""
         local = f"{datetime.fromtimestamp(due_s, zone):%Y-%m-%d %H:%M:%S}" if has_fixed_hours else ""
         has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in history.runs)
-        if has_begun or due_s <= cutoff_s or now_s - due_s > max(max_late_s, LATE_AFTER_S):
+        if has_begun or due_s <= cutoff_s or now_s - due_s > max(max_late_s, LATE_RUN_THRESHOLD_S):
             return None
-        return NextRun(due_s, max(due_s, now_s), "scheduled" if now_s - due_s <= LATE_AFTER_S else "late", local)
+        return NextRun(
+            due_s, max(due_s, now_s), "scheduled" if now_s - due_s <= LATE_RUN_THRESHOLD_S else "late", local
+        )
 
     missed_s, following = next(_times(schedule, zone, math.floor(now_s) + 0.5, reverse=True), 0.0), None
     for due_s in _times(schedule, zone, max(now_s, cutoff_s)):
@@ -110,13 +112,13 @@ def next_run(
     return run_at(missed_s) or following
 
 
-def last_time_s(schedule: str, now_s: float) -> float:
+def last_scheduled_time_s(schedule: str, now_s: float) -> float:
     """Return the most recent scheduled time up to now, in this node's time zone."""
-    return next(_times(_expand_macro(schedule), read_zone(""), math.floor(now_s) + 0.5, reverse=True), 0.0)
+    return next(_times(_expand_macro(schedule), read_time_zone(""), math.floor(now_s) + 0.5, reverse=True), 0.0)
 
 
 def _expand_macro(schedule: str) -> str:
-    return MACROS.get(schedule.strip(), schedule)
+    return CRON_MACROS.get(schedule.strip(), schedule)
 
 
 def _times(schedule: str, zone: tzinfo, from_s: float, *, reverse: bool = False) -> Iterator[float]:

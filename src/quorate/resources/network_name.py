@@ -34,12 +34,12 @@ MIN_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 300.0
 REFRESH_INTERVAL_S: Final = 600.0
 """The interval at which a successful update is repeated, in case the record was changed externally."""
-UPDATE_TIMEOUT_S: Final = 15
+DNS_SERVER_TIMEOUT_S: Final = 15
 """Seconds that `nsupdate` waits for the DNS server."""
-CALL_TIMEOUT_MS: Final = 20_000
+NSUPDATE_TIMEOUT_MS: Final = 20_000
 
-SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=UPDATE_TIMEOUT_S)
-PROGRAM_MISSING: Final = 127
+NSUPDATE_SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=DNS_SERVER_TIMEOUT_S)
+EXIT_COMMAND_NOT_FOUND: Final = 127
 
 _property: Final = partial(PropertyDefinition, takes_effect=ApplyTime.AT_ONCE)
 
@@ -252,20 +252,20 @@ class NetworkName(ResourceType):
         try:
             key = "".join(str(await self.context.secret("key")).split())
             program = Program(
-                arguments=shell_command(SCRIPT, commands),
+                arguments=shell_command(NSUPDATE_SCRIPT, commands),
                 environment={"TSIG_KEY": f"{settings.key_algorithm}:{settings.key_name} {key}"},
                 user="",  # other users cannot read the environment
                 uses_cluster=False,
             )
             self._sandbox = await self.context.processes.open_sandbox(lambda: None)
-            result = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
+            result = await self._sandbox.call(program, limit_ms=NSUPDATE_TIMEOUT_MS)
         except (ResourceProblem, FacilityError, OSError) as problem:
             return str(problem)
         finally:
             await self._kill_nsupdate()
         if result.exit_code == 0:
             return ""
-        if result.exit_code == PROGRAM_MISSING:
+        if result.exit_code == EXIT_COMMAND_NOT_FOUND:
             return f"the program nsupdate is missing on this node: {install_hint('bind9-dnsutils')}"
         lines = [line.strip("; ") for line in result.output.splitlines()]
         return f"{settings.server} port {settings.port}: {'; '.join(filter(None, lines)) or f'nsupdate {result.words}'}"

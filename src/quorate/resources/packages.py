@@ -6,7 +6,7 @@ import platform
 from collections.abc import Mapping
 from typing import Final
 
-RHEL_NAMES: Final = {
+RHEL_PACKAGE_NAMES: Final = {
     "awscli": "awscli2",
     "hcloud-cli": "hcloud",
     "bind9-dnsutils": "bind-utils",
@@ -26,5 +26,5 @@ def install_hint(*packages: str, system: Mapping[str, str] | None = None) -> str
     if "debian" in family:
         return f"apt install {' '.join(packages)}"
     if "fedora" in family or "rhel" in family:
-        return f"dnf install {' '.join(RHEL_NAMES.get(name, name) for name in packages)}"
+        return f"dnf install {' '.join(RHEL_PACKAGE_NAMES.get(name, name) for name in packages)}"
     return f"install what Debian calls {' and '.join(packages)}"

@@ -14,7 +14,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources import probe_server
 from quorate.resources.sandboxed_service import SandboxedService
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program
 from quorate.sdk.resource_type import ResourceFailed
@@ -53,8 +53,8 @@ class ProbePort(SandboxedService):
         """Check that no other program uses the port. The load balancer would mistake its responses for ours."""
         return (await self._ports().node_check(),)
 
-    def _ports(self) -> ServerPorts:
-        return ServerPorts((ALL_IPV4, ALL_IPV6), int(str(self.context.properties["port"])))
+    def _ports(self) -> PortChecker:
+        return PortChecker((ALL_IPV4, ALL_IPV6), int(str(self.context.properties["port"])))
 
     @override
     async def online(self) -> None:

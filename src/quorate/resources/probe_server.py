@@ -12,10 +12,10 @@ import selectors
 import socket
 import sys
 
-RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+HTTP_OK_RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 MAX_CONNECTIONS = 500
 """Beyond this, the oldest connection is closed, so idle clients cannot lock out a load balancer."""
-NOBODY = 65_534
+NOBODY_UID = 65_534
 
 
 def listen(port: int) -> socket.socket:
@@ -48,7 +48,7 @@ def serve(listener: socket.socket) -> None:
             if connection.recv(4096):
                 if not has_responded[connection]:
                     has_responded[connection] = True
-                    connection.send(RESPONSE)
+                    connection.send(HTTP_OK_RESPONSE)
                     connection.shutdown(socket.SHUT_WR)
                 return
         close(connection)
@@ -71,8 +71,8 @@ def main() -> None:
         sys.exit(os.strerror(problem.errno or 0))
     if os.geteuid() == 0:
         os.setgroups([])
-        os.setgid(NOBODY)
-        os.setuid(NOBODY)
+        os.setgid(NOBODY_UID)
+        os.setuid(NOBODY_UID)
     if os.fork() == 0:
         devnull = os.open(os.devnull, os.O_RDWR)
         for stream in range(3):

@@ -23,21 +23,21 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.job_schedule import NextRun, history_cutoff_s, next_run, read_zone, schedule_problem
+from quorate.resources.job_schedule import NextRun, history_cutoff_s, next_run, read_time_zone, schedule_problem
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
-from quorate.resources.shared_properties import ENVIRONMENT, ms_property, number_property
+from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, ms_property, number_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceType
 from quorate.sdk.stored_values import NotStored
 
-MAX_SLEEP_S: Final = 30.0
+CLOCK_RECHECK_INTERVAL_S: Final = 30.0
 """The system clock can be stepped, so the job rechecks it at least this often."""
 MAX_CLOCK_BEHIND_S: Final = 300.0
 """If the clock is this far behind the start of the run history, the job reports why it does not run."""
-RETRY_S: Final = 2.0
+STORE_RETRY_INTERVAL_S: Final = 2.0
 
 MANIFEST: Final = Manifest(
     name="scheduled_job",
@@ -94,7 +94,7 @@ MANIFEST: Final = Manifest(
             default="",
             words="time zone of the schedule, such as Europe/Berlin; empty: time zone of the node",
         ),
-        ENVIRONMENT,
+        ENVIRONMENT_PROPERTY,
         ms_property(
             "finish_limit_ms",
             "how long a run may continue when the resource stops; then the program is asked to stop",
@@ -176,7 +176,7 @@ class ScheduledJob(ResourceType):
         return self._scheduler is not None and not self._scheduler.done()
 
     async def _run_scheduler(self, settings: Settings) -> None:
-        history, was_behind = await self._read(settings), False
+        history, was_behind = await self._load_history(settings), False
         while not self._stopping:
             now_s, cutoff_s = _now_s(), history_cutoff_s(history)
             is_behind = now_s < cutoff_s - MAX_CLOCK_BEHIND_S
@@ -187,15 +187,15 @@ class ScheduledJob(ResourceType):
             was_behind = is_behind
             found = next_run(
                 settings.schedule,
-                read_zone(settings.time_zone),
+                read_time_zone(settings.time_zone),
                 history,
                 now_s,
                 repeats=settings.after_failure == "repeat",
                 max_late_s=settings.late_limit_s,
             )
-            wait_s = found.begin_s - now_s if found is not None else MAX_SLEEP_S
+            wait_s = found.begin_s - now_s if found is not None else CLOCK_RECHECK_INTERVAL_S
             if found is None or wait_s > 0:
-                await asyncio.sleep(min(wait_s, MAX_SLEEP_S))
+                await asyncio.sleep(min(wait_s, CLOCK_RECHECK_INTERVAL_S))
                 continue
             history = await self._run(settings, history, found)
 
@@ -204,7 +204,7 @@ class ScheduledJob(ResourceType):
             due_s=due.due_s, local_time=due.local_time, cause=due.cause, node=self.context.node, began_s=_now_s()
         )
         begun = replace(history, runs=(*history.runs, run)[-MAX_STORED_RUNS:])
-        await self._write(begun)  # from now on, no other node starts this run
+        await self._save_history(begun)  # from now on, no other node starts this run
         program = Program(
             arguments=tuple(shlex.split(settings.command_line)),
             environment=dict(entry.split("=", 1) for entry in settings.environment),
@@ -224,10 +224,10 @@ class ScheduledJob(ResourceType):
             self.context.report_failure("embedded", f"the last run has failed: {result}")
         self.context.log(f"a run has finished after {ended.ended_s - run.began_s:.1f} s: {result}")
         history = replace(begun, runs=(*begun.runs[:-1], ended))
-        await self._write(history)
+        await self._save_history(history)
         return history
 
-    async def _read(self, settings: Settings) -> JobRuns:
+    async def _load_history(self, settings: Settings) -> JobRuns:
         """Return the run history. A new schedule applies from now on, so its past times are not caught up."""
         key = job_runs_key(self.context.resource_id)
         while True:
@@ -244,10 +244,10 @@ class ScheduledJob(ResourceType):
             followed = JobRuns(since_s=_now_s(), schedule=settings.schedule, time_zone=settings.time_zone)
             if history is None or (history.schedule, history.time_zone) != (settings.schedule, settings.time_zone):
                 history = replace(followed, runs=history.runs if history is not None else ())
-                await self._write(history)
+                await self._save_history(history)
             return history
 
-    async def _write(self, runs: JobRuns) -> None:
+    async def _save_history(self, runs: JobRuns) -> None:
         while True:
             try:
                 await self.context.stored_values.write(job_runs_key(self.context.resource_id), encode(runs))
@@ -258,7 +258,7 @@ class ScheduledJob(ResourceType):
 
     async def _wait_for_store(self, problem: NotStored) -> None:
         self.context.log(f"the job waits for the cluster database: {problem}", level="warning")
-        await asyncio.sleep(RETRY_S)
+        await asyncio.sleep(STORE_RETRY_INTERVAL_S)
 
 
 def _clock_behind_message(cutoff_s: float) -> str:

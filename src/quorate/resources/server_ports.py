@@ -27,7 +27,7 @@ MAX_POLL_INTERVAL_S: Final = 0.1
 _SHARES: Final = "shares port"
 
 
-class ServerPorts:
+class PortChecker:
     """Checks that a server's ports are free before it starts, and that its processes listen on them afterwards.
 
     The server must listen on each address of `hosts` that the node has, or could bind at the start, except the
@@ -60,7 +60,7 @@ class ServerPorts:
         if taken := await in_thread(self._taken):
             raise CannotComeOnlineHere(f"{taken}; stop and disable that program, or set another port{advice}")
 
-    async def fault(self, sandbox: Sandbox) -> str:
+    async def listen_error(self, sandbox: Sandbox) -> str:
         """Describe an address that the sandboxed server does not listen on exclusively, or return "" if none."""
         # The kernel's list can miss a socket while other programs open theirs, so a fault must be seen twice.
         return await in_thread(lambda: self._fault(sandbox) and self._fault(sandbox))
@@ -68,11 +68,11 @@ class ServerPorts:
     async def wait_until_listening(self, sandbox: Sandbox) -> None:
         """Wait until a starting server listens. Raise ResourceFailed if it exits, or shares a port."""
         pause_s = MIN_POLL_INTERVAL_S
-        while fault := await self.fault(sandbox):
+        while listen_error := await self.listen_error(sandbox):
             if not sandbox.running:
                 raise ResourceFailed("the server exited immediately; its messages are in the cluster log")
-            if fault.startswith(_SHARES):
-                raise ResourceFailed(f"the server {fault}")
+            if listen_error.startswith(_SHARES):
+                raise ResourceFailed(f"the server {listen_error}")
             await asyncio.sleep(pause_s)
             pause_s = min(pause_s + MIN_POLL_INTERVAL_S, MAX_POLL_INTERVAL_S)
 

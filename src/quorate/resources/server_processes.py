@@ -24,7 +24,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE
 from quorate.runtime.clock import boot_time_s
 
-REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
+REDIS_DATASET_ID_FILE: Final = "appendonlydir/quorate.identity"
 """The file that identifies a Redis dataset if the Redis function with that id was deleted. It is kept with the data."""
 LIBVIRT_DIRECTORY: Final = Path("/run/libvirt/qemu")
 """The directory with the PID file and status XML of each virtual machine. Only root can write there."""
@@ -56,7 +56,7 @@ class ServerKey(Value, frozen=True):
         return ServerKey(kind, str(properties["data_folder"]), str(properties["user"]))
 
 
-class FoundServer(LocalValue, kw_only=True):
+class RunningServer(LocalValue, kw_only=True):
     """A running server. Sending `stop_signal` to its main process requests a clean shutdown."""
 
     processes: tuple[Process, ...]
@@ -92,11 +92,11 @@ def user_ids(names: Collection[str]) -> set[int]:
     return found
 
 
-def find_server(key: ServerKey) -> FoundServer | None:
+def find_server(key: ServerKey) -> RunningServer | None:
     """Find the running database server, container or VM that matches `key`. Return None if there is none."""
     users = user_ids(key.users)
     candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
-    return FINDERS[key.type](key, [one for one in candidates if one.user in users])
+    return SERVER_FINDERS[key.type](key, [one for one in candidates if one.user in users])
 
 
 def _working_in(
@@ -117,11 +117,11 @@ def _read_head(directory: str | Path, name: str, size: int) -> bytes:
         return b""
 
 
-def _postgresql(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
+def _postgresql(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | None:
     if not (found := _working_in(key.place, lambda name: name == "postgres", candidates)):
         return None
     identity = _read_head(key.place, "global/pg_control", 8)
-    return FoundServer(
+    return RunningServer(
         processes=found,
         title="PostgreSQL",
         stop_signal=signal.SIGINT,
@@ -130,15 +130,15 @@ def _postgresql(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | 
     )
 
 
-def _redis(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
+def _redis(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | None:
     servers = [one for one in candidates if "-check-" not in one.name]  # the repair tools are the same executable
     if not (found := _working_in(key.place, _REDIS.fullmatch, servers)):
         return None
-    identity = _read_head(key.place, REDIS_IDENTITY, 32).decode(errors="replace")
-    return FoundServer(processes=found, title="Redis", data=identity)
+    identity = _read_head(key.place, REDIS_DATASET_ID_FILE, 32).decode(errors="replace")
+    return RunningServer(processes=found, title="Redis", data=identity)
 
 
-def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
+def _container(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | None:
     """Find the container's init process, as the child of root's `conmon`. The others exit with it."""
     monitors = dict[int, str]()
     for process in (one for one in candidates if one.name == "conmon"):
@@ -151,7 +151,7 @@ def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | N
     found = tuple(one for one in children if one.name != "podman" and not one.is_dying)  # podman only cleans up
     if not found:
         return None
-    return FoundServer(
+    return RunningServer(
         processes=found, title="the container", custom_stop_command=f"podman stop {monitors[found[0].parent]}"
     )
 
@@ -172,7 +172,7 @@ def qemu_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | 
         return None
 
 
-def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> FoundServer | None:
+def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> RunningServer | None:
     """Return the running VM of a libvirt domain, or None. Ignore the paused target of a cluster live migration."""
     if (process := qemu_process(domain, directory)) is None or process.is_dying:
         return None
@@ -181,11 +181,11 @@ def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> FoundServer | N
         waits = not status or (MIGRATION_MARKER_URI in status and "<domstatus state='running'" not in status)
         if not (waits and "-incoming" in process.arguments()):
             command = f"virsh shutdown {domain}"
-            return FoundServer(processes=(process,), title=f"virtual machine {domain}", custom_stop_command=command)
+            return RunningServer(processes=(process,), title=f"virtual machine {domain}", custom_stop_command=command)
     return None
 
 
-FINDERS: Final[Mapping[str, Callable[[ServerKey, Sequence[Process]], FoundServer | None]]] = {
+SERVER_FINDERS: Final[Mapping[str, Callable[[ServerKey, Sequence[Process]], RunningServer | None]]] = {
     "container": _container,
     "postgresql": _postgresql,
     "redis": _redis,

@@ -8,21 +8,21 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 
 HOUR_MS: Final = 3_600_000
 
-ENVIRONMENT: Final = PropertyDefinition(
+ENVIRONMENT_PROPERTY: Final = PropertyDefinition(
     name="environment",
     kind=PropertyKind.STRINGS,
     form=PropertyForm.ENVIRONMENT,
     default=[],
     words="additional environment variables, each NAME=value",
 )
-SECRET_ENVIRONMENT: Final = PropertyDefinition(
+SECRET_ENVIRONMENT_PROPERTY: Final = PropertyDefinition(
     name="secret_environment",
     kind=PropertyKind.STRINGS,
     form=PropertyForm.ENVIRONMENT,
     secret=True,
     words="additional environment variables whose values are never shown, each NAME=value",
 )
-LISTEN_ADDRESSES: Final = PropertyDefinition(
+LISTEN_ADDRESSES_PROPERTY: Final = PropertyDefinition(
     name="listen_addresses",
     kind=PropertyKind.STRINGS,
     default=["*"],
@@ -44,7 +44,7 @@ def ms_property(name: str, words: str, *, default: int, minimum: int = 0, maximu
     return number_property(name, words, unit="ms", default=default, minimum=minimum, maximum=maximum)
 
 
-DISK_TIMEOUT: Final = ms_property(
+DISK_TIMEOUT_PROPERTY: Final = ms_property(
     "disk_timeout_ms", "time without a response after which the disk counts as hanging; 0: never", default=180_000
 )
 """The default exceeds iSCSI's 120 s timeout, because an I/O error stops a group more gracefully than a hang."""
@@ -55,7 +55,7 @@ def port_property(default: int, words: str = "TCP port of the server") -> Proper
     return number_property("port", words, default=default, minimum=1, maximum=65_535)
 
 
-def limit_properties(what: str) -> tuple[PropertyDefinition, ...]:
+def process_limit_properties(what: str) -> tuple[PropertyDefinition, ...]:
     """Return the properties that limit privileges, process count and memory. `what` is the noun in their help."""
     return (
         PropertyDefinition(

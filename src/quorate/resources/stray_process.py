@@ -26,11 +26,11 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 
 MAX_COMMAND_CHARACTERS: Final = 200
 """The maximum length of a command line in a message."""
-OWN_MODULES: Final = "quorate."
+QUORATE_MODULE_PREFIX: Final = "quorate."
 """A substring of the command line of every Quorate process."""
 
 
-def find_stray(
+def find_unmanaged_process(
     pid_file: str, content: bytes, arguments: Sequence[str], working_directory: str, user: str
 ) -> OutsideProcess | None:
     """Return the process that a PID file names, if its command line is `arguments`.
@@ -49,12 +49,12 @@ def find_stray(
     with contextlib.ExitStack() as unless_returned:
         unless_returned.callback(found.close)
         argv = _command_line(pid)
-        runs = _runs(pid, argv, arguments)
+        runs = _has_command_line(pid, argv, arguments)
         own = user in {"", "root"} or _belongs_to(pid, user)
         if runs and own and _in_host_namespace(pid) and _names_same_files(pid, arguments, working_directory):
             unless_returned.pop_all()
             return found
-        if runs or _may_run(pid, argv, arguments[0]):
+        if runs or _may_be_same_program(pid, argv, arguments[0]):
             command = shlex.join(argv)  # truncating it could leave part of a secret unmasked
             shown = printable_text(command if len(command) <= MAX_COMMAND_CHARACTERS else f"{argv[0]} …")
             raise CannotComeOnlineHere(
@@ -81,7 +81,7 @@ def _command_line(pid: int) -> list[str]:
         return [""]
 
 
-def _runs(pid: int, argv: list[str], arguments: Sequence[str]) -> bool:
+def _has_command_line(pid: int, argv: list[str], arguments: Sequence[str]) -> bool:
     """Return True if the process has exactly this command line.
 
     A script's name can follow its interpreter and one interpreter option. An editor that has opened the script has such
@@ -90,7 +90,7 @@ def _runs(pid: int, argv: list[str], arguments: Sequence[str]) -> bool:
     program, *rest = arguments
     program_path = shutil.which(program) or program
     if argv[1:] == rest and _name(argv[0]) == _name(program):
-        return argv[0] == program or _is_same(f"/proc/{pid}/exe", program_path)
+        return argv[0] == program or _is_same_file(f"/proc/{pid}/exe", program_path)
     if not any(argv[at] in {program, program_path} and argv[at + 1 :] == rest for at in (1, 2) if at < len(argv)):
         return False
     return bool(INTERPRETER_PATTERN.fullmatch(_name(argv[0]))) or _was_started_as(pid, _name(program))
@@ -110,21 +110,21 @@ def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str
     A relative path, such as `worker.py`, depends on the working directory.
     """
     directory = f"/proc/{pid}/cwd"
-    if _is_same(directory, working_directory):
+    if _is_same_file(directory, working_directory):
         return True
     return not any(os.path.exists(f"{directory}/{word}") for word in arguments if word[:1] not in {"/", "-", ""})  # noqa: PTH110
 
 
-def _may_run(pid: int, argv: list[str], program: str) -> bool:
+def _may_be_same_program(pid: int, argv: list[str], program: str) -> bool:
     """Return True if the process may be the same program with other arguments or a changed title.
 
     Quorate's processes and those in containers are excluded. A program that a resource host started has a separate PID
     namespace, and writes its small PID from there into the PID file. Outside that namespace, such PIDs often belong to
     Quorate or to containers.
     """
-    if any(OWN_MODULES in word for word in argv) or not _in_host_namespace(pid):
+    if any(QUORATE_MODULE_PREFIX in word for word in argv) or not _in_host_namespace(pid):
         return False
-    return _name(program) in map(_name, argv[:3]) or _is_same(f"/proc/{pid}/exe", shutil.which(program) or program)
+    return _name(program) in map(_name, argv[:3]) or _is_same_file(f"/proc/{pid}/exe", shutil.which(program) or program)
 
 
 def _in_host_namespace(pid: int) -> bool:
@@ -134,7 +134,7 @@ def _in_host_namespace(pid: int) -> bool:
         return True
 
 
-def _is_same(one: str, other: str) -> bool:
+def _is_same_file(one: str, other: str) -> bool:
     try:
         return os.path.samefile(one, other)  # noqa: PTH121 - a path would do the same
     except OSError:

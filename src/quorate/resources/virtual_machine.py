@@ -33,10 +33,10 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed, ResourceType
 
-CALL_TIMEOUT_MS: Final = 60_000
+VIRSH_TIMEOUT_MS: Final = 60_000
 MIGRATION_TIMEOUT_MS: Final = 3_600_000
-CHECK_INTERVAL_S: Final = 0.1
-MARKER_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
+STATE_POLL_INTERVAL_S: Final = 0.1
+MIGRATION_MARKER_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
 """The virsh options that select the migration marker in a domain's metadata."""
 
 MANIFEST: Final = Manifest(
@@ -139,7 +139,7 @@ class VirtualMachine(ResourceType):
     @override
     async def adopt(self) -> None:
         """Take over the running virtual machine without a restart."""
-        await self._hold(self.read_settings(Settings).domain)
+        await self._register_process(self.read_settings(Settings).domain)
 
     @override
     async def end_found(self) -> None:
@@ -156,12 +156,12 @@ class VirtualMachine(ResourceType):
         if await self._state(domain):
             mark = await self._read_marker(domain)
             with contextlib.suppress(ResourceFailed, HoldRefused):  # libvirt briefly lists a killed VM
-                await self._hold(domain)
+                await self._register_process(domain)
             if self._process is not None and _marker(self.context.token - 1) in mark:
                 await self._virsh_checked("resume", domain)
                 return
             await self.terminate()  # its memory is older than its disks
-        if (defined := await in_thread(_name_in, settings.definition)) not in ("", domain):
+        if (defined := await in_thread(_domain_name_in, settings.definition)) not in ("", domain):
             # libvirt would create this other VM, and nothing would stop it.
             raise CannotComeOnlineHere(
                 f"{settings.definition} describes the machine {defined}; set domain={defined}, or another definition"
@@ -169,23 +169,23 @@ class VirtualMachine(ResourceType):
         await self._wait_until_gone(domain)
         self._created = domain
         await self._virsh_checked("create", settings.definition, "--paused")
-        await self._hold(domain)
+        await self._register_process(domain)
         await self._virsh_checked("resume", domain)
 
     async def _wait_until_gone(self, domain: str) -> None:
         try:
-            async with asyncio.timeout(CALL_TIMEOUT_MS / 1000):
+            async with asyncio.timeout(VIRSH_TIMEOUT_MS / 1000):
                 while await self._state(domain):  # this process gets no libvirt events
                     with contextlib.suppress(ResourceFailed, HoldRefused):  # it may have just been started by hand
-                        await self._hold(domain)
+                        await self._register_process(domain)
                         await self.terminate()
-                    await asyncio.sleep(CHECK_INTERVAL_S)
+                    await asyncio.sleep(STATE_POLL_INTERVAL_S)
         except TimeoutError as problem:
             raise ResourceFailed(
                 f"libvirt still lists the virtual machine {domain}, which was killed; restart libvirt on this node"
             ) from problem
 
-    async def _hold(self, domain: str) -> None:
+    async def _register_process(self, domain: str) -> None:
         """Register the VM's process with the sentinel, tying it to the lease. Raise ResourceFailed or HoldRefused."""
         if (process := await in_thread(qemu_process, domain)) is None:
             raise ResourceFailed(f"the process of the virtual machine {domain} is unknown")
@@ -214,7 +214,7 @@ class VirtualMachine(ResourceType):
         options = ("--live", "--suspend", *shlex.split(settings.migration_options))
         target = settings.migrate_to.replace("{node}", node)
         try:
-            await self._virsh_checked("metadata", domain, *MARKER_OPTIONS, *mark)
+            await self._virsh_checked("metadata", domain, *MIGRATION_MARKER_OPTIONS, *mark)
             step = self._virsh_checked("migrate", *options, domain, target, timeout_ms=MIGRATION_TIMEOUT_MS)
             await wait_with_progress(self.context, f"the virtual machine moves to {node}", step)
         except ResourceFailed as problem:
@@ -274,15 +274,15 @@ class VirtualMachine(ResourceType):
         return ""
 
     async def _read_marker(self, domain: str) -> str:
-        end = await self._virsh("metadata", domain, *MARKER_OPTIONS)
+        end = await self._virsh("metadata", domain, *MIGRATION_MARKER_OPTIONS)
         return end.output if end.exit_code == 0 else ""
 
-    async def _virsh_checked(self, *args: str, timeout_ms: int = CALL_TIMEOUT_MS) -> None:
+    async def _virsh_checked(self, *args: str, timeout_ms: int = VIRSH_TIMEOUT_MS) -> None:
         end = await self._virsh(*args, timeout_ms=timeout_ms)
         if end.exit_code != 0:
             raise ResourceFailed(f"virsh {args[0]}: {end.text}")
 
-    async def _virsh(self, *args: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
+    async def _virsh(self, *args: str, timeout_ms: int = VIRSH_TIMEOUT_MS) -> CallEnd:
         arguments = ("virsh", "--connect", "qemu:///system", *args)
         program = Program(arguments=arguments, environment={"LC_ALL": "C"}, user="", uses_cluster=False)
         try:
@@ -291,7 +291,7 @@ class VirtualMachine(ResourceType):
             raise CannotComeOnlineHere(f"{problem}. Install it: {install_hint('libvirt-clients')}") from problem
 
 
-def _name_in(definition: str) -> str:
+def _domain_name_in(definition: str) -> str:
     try:
         return ET.parse(definition).findtext("name", "")  # noqa: S314 - only root can change this file
     except (OSError, ET.ParseError, ValueError, LookupError):

@@ -36,7 +36,7 @@ from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask, write_type_files
-from quorate.resources.loading.custom_types import TypeUnusable, manifest_in_code, types_directory
+from quorate.resources.loading.custom_types import TypeLoadError, load_manifest_from_source, types_directory
 from quorate.schema.resource_types import TypeCode
 
 CODE = """
@@ -267,11 +267,11 @@ def test_command_refuses_a_file_that_cannot_be_a_type(
 
 
 def test_manifest_is_read_only_from_code_that_has_a_type_of_that_name() -> None:
-    assert manifest_in_code("own", CODE.encode()).name == "own"
-    with pytest.raises(TypeUnusable, match="has the name other, but only own"):
-        manifest_in_code("other", CODE.encode())
-    with pytest.raises(TypeUnusable, match=r"own\.py cannot be loaded: SystemExit"):
-        manifest_in_code("own", b"raise SystemExit(0)")
+    assert load_manifest_from_source("own", CODE.encode()).name == "own"
+    with pytest.raises(TypeLoadError, match="has the name other, but only own"):
+        load_manifest_from_source("other", CODE.encode())
+    with pytest.raises(TypeLoadError, match=r"own\.py cannot be loaded: SystemExit"):
+        load_manifest_from_source("own", b"raise SystemExit(0)")
 
 
 async def test_node_without_a_catalogue_knows_no_type_and_registers_none(cluster: NodeInMemory) -> None:

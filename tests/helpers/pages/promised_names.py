@@ -33,7 +33,7 @@ from quorate.node.config.settings import Settings
 from quorate.node.sentinel.hand_over import ShutdownState
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.processes import ChildState
-from quorate.resources import BUILT_IN, find_manifest
+from quorate.resources import BUILT_IN_TYPES, find_manifest
 from quorate.schema.configuration import Configuration
 from quorate.sdk import application, author
 from quorate.wire.handles import Handle
@@ -119,7 +119,7 @@ def _files() -> Places:
         yield f"configuration file {name}", schema.get("properties", ())
     for kind in PROPERTY_SCHEMAS.values():
         yield f"properties of a {kind.name}", [one.name for one in kind.settable]
-    for name in BUILT_IN:
+    for name in BUILT_IN_TYPES:
         yield f"type {name}", [one.name for one in find_manifest(name).properties]
 
 

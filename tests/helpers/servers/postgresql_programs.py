@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from quorate.resources.postgresql.config.binaries import NoBinaries, _version_in, find_bindir
+from quorate.resources.postgresql.config.binaries import BinariesNotFound, _version_in, find_bindir
 from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
 
 DEFAULTS: Final = msgspec.convert({one.name: one.default for one in MANIFEST.properties}, Settings)
@@ -23,14 +23,14 @@ def programs_of(version: str) -> Path:
     """Return the folder with the programs of a major version. Install them if this machine lacks them."""
     try:
         return find_bindir(DEFAULTS, version)
-    except NoBinaries:
+    except BinariesNotFound:
         return Path(subprocess.check_output([sys.executable, INSTALLER, version], text=True, timeout=600).strip())
 
 
 def _of_this_machine() -> Path:
     try:
         return find_bindir(DEFAULTS, "")
-    except NoBinaries:
+    except BinariesNotFound:
         return Path("/nonexistent")  # pytest must load the tests before it can skip them
 
 

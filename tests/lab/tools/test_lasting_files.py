@@ -18,7 +18,7 @@ from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 from quorate.resources.postgresql.replication import stale_data
 from quorate.resources.postgresql.server import postmaster as postgresql
 from quorate.resources.redis import server as redis
-from quorate.resources.server_processes import REDIS_IDENTITY
+from quorate.resources.server_processes import REDIS_DATASET_ID_FILE
 
 pytestmark = pytest.mark.root
 
@@ -33,7 +33,7 @@ def script(text: str, *words: str) -> str:
 
 
 AUTO = "postgresql.auto.conf"
-START = script(postgresql.START, ".", "/nowhere", "", "", "/^fsync/d", "true")
+START = script(postgresql.START_SCRIPT, ".", "/nowhere", "", "", "/^fsync/d", "true")
 CASES = {
     # what is on the disk before; the change; what must be true after the power loss
     "file of a node": ("", python("node.config.identity", "write_file(Path('a/b'), b'new')"), "grep new a/b"),
@@ -53,13 +53,17 @@ CASES = {
         f"{START}; sync .",
         f'test "$(cat {AUTO})" = own',
     ),
-    "mark of an older PostgreSQL copy": ("", script(stale_data.MARK, "."), f"test -e {postgresql.STANDBY_MARKER}"),
+    "mark of an older PostgreSQL copy": (
+        "",
+        script(stale_data.MARK_STANDBY_SCRIPT, "."),
+        f"test -e {postgresql.STANDBY_MARKER}",
+    ),
     "identity of Redis data": (
         "mkdir appendonlydir",
-        script(redis.WRITE_IDENTITY, ".", "a"),
-        f"grep a {REDIS_IDENTITY}",
+        script(redis.WRITE_DATASET_ID_SCRIPT, ".", "a"),
+        f"grep a {REDIS_DATASET_ID_FILE}",
     ),
-    "mark of a secured Redis": ("", script(redis.MARK_SECURED, "."), f"test -e {redis.SECURED_MARKER}"),
+    "mark of a secured Redis": ("", script(redis.MARK_TLS_ONLY_SCRIPT, "."), f"test -e {redis.TLS_ONLY_MARKER_FILE}"),
 }
 
 

@@ -17,7 +17,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.sentinel.agent_stop import AgentStopper
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.resource_host.facilities.start_markers import StartMarkerStore
-from quorate.resources.ocf.metadata import ROOT
+from quorate.resources.ocf.metadata import OCF_ROOT
 from quorate.wire.handles import OtherHandle
 from quorate.wire.host_channel import Open
 
@@ -69,7 +69,7 @@ class Node:
 
 @pytest.fixture
 def type_name() -> Iterator[str]:
-    provider = Path(tempfile.mkdtemp(prefix="test", dir=ROOT / "resource.d"))
+    provider = Path(tempfile.mkdtemp(prefix="test", dir=OCF_ROOT / "resource.d"))
     (provider / "agent").write_text(AGENT)
     (provider / "agent").chmod(0o755)
     yield f"ocf:{provider.name}:agent"

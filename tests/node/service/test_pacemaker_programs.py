@@ -18,7 +18,7 @@ from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.node.service.program_requests import ProgramRequestHandler
 from quorate.resource_host.facilities.program_socket import ProgramSocket
-from quorate.resources.ocf.agent import PACEMAKER_SHIMS
+from quorate.resources.ocf.agent import PACEMAKER_SHIM_DIRECTORY
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
@@ -35,7 +35,7 @@ class Agent:
         program, *words = line.split()
         environment = {"QUORATE_SOCKET": str(self.path), "QUORATE_NODE": "node1", "OCF_RESOURCE_INSTANCE": "db"}
         process = await asyncio.create_subprocess_exec(
-            PACEMAKER_SHIMS / program,
+            PACEMAKER_SHIM_DIRECTORY / program,
             *words,
             env=environment,
             stdout=asyncio.subprocess.PIPE,

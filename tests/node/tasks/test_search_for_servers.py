@@ -28,7 +28,7 @@ from quorate.node.tasks.unmanaged_servers import (
     STOPPED_REPORT_TTL_S,
     UnmanagedServerTask,
 )
-from quorate.resources.server_processes import REDIS_IDENTITY
+from quorate.resources.server_processes import REDIS_DATASET_ID_FILE
 
 
 class Node:
@@ -123,8 +123,8 @@ async def test_another_user_cannot_imitate_the_server(node: Node) -> None:
 
 @pytest.mark.root
 async def test_redis_of_root_is_stopped_although_the_resource_has_another_user(node: Node) -> None:
-    (node.data / REDIS_IDENTITY).parent.mkdir()
-    (node.data / REDIS_IDENTITY).write_text("7")
+    (node.data / REDIS_DATASET_ID_FILE).parent.mkdir()
+    (node.data / REDIS_DATASET_ID_FILE).write_text("7")
     node.cluster.resource("db", type="redis", properties={"data_folder": str(node.data), "user": "nobody"})
     with lookalike("redis-server", node.data) as server:
         await node.search(0, 0, STOP_GRACE_PERIOD_S)

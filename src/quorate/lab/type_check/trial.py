@@ -30,7 +30,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import KERNEL_ENFORCED_HANDLE_KINDS, resolve_properties, secret_values
 from quorate.resource_host.facilities.address_table import LIFETIME_RENEW_INTERVAL_S
 from quorate.resources import find_type
-from quorate.resources.loading.custom_types import load_from
+from quorate.resources.loading.custom_types import load_type_from
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck
@@ -445,7 +445,7 @@ def main() -> None:
     os.dup2(2, 1)  # keep the type's output out of the result stream
     _prepare_machine()
     properties = decode(sys.stdin.buffer.read(), ConformanceTestRequest).properties
-    kind = load_from(Path(sys.argv[1])) if "/" in sys.argv[1] else find_type(sys.argv[1])
+    kind = load_type_from(Path(sys.argv[1])) if "/" in sys.argv[1] else find_type(sys.argv[1])
 
     def report(one: ConformanceTestEvent) -> None:
         os.write(results_fd, encode(one) + b"\n")

@@ -15,8 +15,8 @@ from quorate.model.resources.registered_type import code_digest
 from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.model.resources.units import unit_name_of_type
-from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, needs_subprocess
-from quorate.resources.loading.custom_types import TypeUnusable, custom_type_names, read_manifest_of_code
+from quorate.resources import BUILT_IN_TYPES, UnknownType, find_manifest, find_type, is_ocf_agent_type, needs_subprocess
+from quorate.resources.loading.custom_types import TypeLoadError, custom_type_names, read_manifest_from_source
 from quorate.runtime.disk_work import DiskExecutor
 from quorate.runtime.threads import is_in_event_loop
 
@@ -64,8 +64,8 @@ class InstalledTypes:
         key = type_name, code_digest(code.encode())
         if not is_in_event_loop():
             try:
-                self._code_manifests[key] = read_manifest_of_code(type_name, code)
-            except TypeUnusable as problem:
+                self._code_manifests[key] = read_manifest_from_source(type_name, code)
+            except TypeLoadError as problem:
                 self._code_manifests[key] = str(problem)
         elif key not in self._code_manifests:
             raise TypeNotLoaded(type_name, code)
@@ -84,7 +84,7 @@ class InstalledTypes:
             wrong = schedule_problem(str(values.get("schedule")), str(values.get("time_zone")))
             if wrong:
                 return PropertyRejection(reason=wrong, everywhere=True)
-        if not is_agent(type_name):
+        if not is_ocf_agent_type(type_name):
             return _path_violation(self.find(type_name), values)
         from quorate.resources.ocf.agent import OcfAgent
 
@@ -97,7 +97,7 @@ class InstalledTypes:
     def names(self) -> tuple[str, ...]:
         """Return the names of all types, with only placeholder patterns for systemd units and OCF agents."""
         return (
-            *BUILT_IN,
+            *BUILT_IN_TYPES,
             *custom_type_names(),
             "systemd:UNIT",
             "ocf:PROVIDER:AGENT",
@@ -111,7 +111,7 @@ class InstalledTypes:
         }
         files = (file for file in OCF_AGENT_DIRECTORY.glob("*/*") if file.is_file() and not file.name.startswith("."))
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)
-        names = (*BUILT_IN, *custom_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
+        names = (*BUILT_IN_TYPES, *custom_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
         return tuple(name for name in names if text.casefold() in name.casefold())
 
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.files.processes import Process, is_managed, processes_of, read_process
 from quorate.node.log import log
-from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey, user_ids
+from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerKey, user_ids
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
@@ -29,7 +29,7 @@ class UnmanagedServerFinder:
         """The cache of inspected processes. The value is None for kernel threads and processes that the cluster
         manages."""
 
-    async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
+    async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, RunningServer]:
         """Return the unmanaged running server of each resource in `servers` that has this finder's type."""
         own = {resource: key for resource, key in servers.items() if key.type == self._kind}
         try:
@@ -42,7 +42,7 @@ class UnmanagedServerFinder:
         self.has_failed = False
         return found
 
-    def _find(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
+    def _find(self, servers: Mapping[str, ServerKey]) -> dict[str, RunningServer]:
         names = {key.users for key in servers.values()}
         if names != set(self._users) or boot_time_s() >= self._users_until_s:
             self._users = {users: user_ids(users) for users in names}
@@ -58,7 +58,7 @@ class UnmanagedServerFinder:
         found = {}
         for resource, key in servers.items():
             candidates = [one for one in known.values() if one is not None and one.user in self._users[key.users]]
-            if (server := FINDERS[key.type](key, candidates)) is not None:
+            if (server := SERVER_FINDERS[key.type](key, candidates)) is not None:
                 found[resource] = server
         self._processes = {} if found else known  # never send a signal based on cached data
         return found

@@ -34,7 +34,7 @@ from quorate.node.tasks.server_search import UnmanagedServerFinder
 from quorate.ports.store import StoreError
 from quorate.resources.postgresql.config.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
-from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey
+from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerKey
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
@@ -66,7 +66,7 @@ class WatchedServer(Value, frozen=True, kw_only=True):
     data: str = ""
     """The identity of the database. Empty before the cluster has adopted or created one."""
 
-    def matches_database(self, found: FoundServer) -> bool:
+    def matches_database(self, found: RunningServer) -> bool:
         """Return False if the running server `found` has a database other than the one that this resource manages."""
         return found.data is None or found.data == self.data != ""
 
@@ -83,7 +83,7 @@ class UnmanagedServerTask:
         self.report = UnmanagedServersStatus()
         self._watches: Mapping[str, WatchedServer] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
-        self._searches = {kind: UnmanagedServerFinder(kind, sentinel, search_timeout_s) for kind in FINDERS}
+        self._searches = {kind: UnmanagedServerFinder(kind, sentinel, search_timeout_s) for kind in SERVER_FINDERS}
         self._disk = DiskExecutor("the disk of this node", search_timeout_s)
         self._joins_until_s: float | None = None
         self._seen = set[str]()
@@ -160,7 +160,7 @@ class UnmanagedServerTask:
         return bool(new) or any(now_s < since_s + 2 * STOP_GRACE_PERIOD_S for since_s, _ in self._stopping.values())
 
     def _handle(
-        self, resource: str, watch: WatchedServer, found: FoundServer, now_s: float, lease: LeaseValidity
+        self, resource: str, watch: WatchedServer, found: RunningServer, now_s: float, lease: LeaseValidity
     ) -> UnmanagedServer | None:
         """Stop an unmanaged server if allowed. Return its status entry, or None if the cluster may have started it."""
         action: VmAction = "stop" if watch.may_stop and watch.matches_database(found) else "report"
@@ -196,7 +196,7 @@ class UnmanagedServerTask:
         if view.cluster is None:
             return self._watches
         specs = (known.record for known in view.stored_resources.values())
-        return {spec.id: self._watch_of(spec) for spec in specs if spec.type in FINDERS}
+        return {spec.id: self._watch_of(spec) for spec in specs if spec.type in SERVER_FINDERS}
 
     def _watch_of(self, spec: ResourceSpec) -> WatchedServer:
         context, view = self._context, self._context.view
@@ -211,8 +211,8 @@ class UnmanagedServerTask:
             data=known.record.data.partition("#")[0] if is_ours and known and not known.record.adoption else "",
         )
 
-    async def _find(self, watches: Mapping[str, WatchedServer]) -> dict[str, FoundServer]:
-        servers, found = {resource: watch.key for resource, watch in watches.items()}, dict[str, FoundServer]()
+    async def _find(self, watches: Mapping[str, WatchedServer]) -> dict[str, RunningServer]:
+        servers, found = {resource: watch.key for resource, watch in watches.items()}, dict[str, RunningServer]()
         for search in self._searches.values():
             found |= await search.run(servers)
         return found

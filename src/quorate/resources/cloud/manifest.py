@@ -9,7 +9,7 @@ import msgspec
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.shared_properties import ENVIRONMENT, SECRET_ENVIRONMENT, ms_property
+from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, SECRET_ENVIRONMENT_PROPERTY, ms_property
 
 BUILT_IN_PROVIDERS: Final = ("aws-route", "aws-private", "hetzner")
 
@@ -85,8 +85,8 @@ MANIFEST: Final = Manifest(
             only_with=("provider", BUILT_IN_PROVIDERS),
             words="URL of the metadata service, from which a node learns its own id",
         ),
-        ENVIRONMENT,
-        SECRET_ENVIRONMENT,
+        ENVIRONMENT_PROPERTY,
+        SECRET_ENVIRONMENT_PROPERTY,
         ms_property("call_limit_ms", "longest time for one call of the command", default=20_000, minimum=100),
         ms_property(
             "start_wait_ms",

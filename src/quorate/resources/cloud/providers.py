@@ -23,12 +23,12 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd
 
 METADATA_TIMEOUT_S: Final = 1.0
-POINTS_ELSEWHERE: Final = 3
+EXIT_ASSIGNED_ELSEWHERE: Final = 3
 """The exit code with which a provider command's `check` action reports that another machine has the address. It is
 not 1 or 2, which programs often use for errors."""
 
 T = TypeVar("T")
-Run = Callable[[Sequence[str], Mapping[str, str]], Awaitable[CallEnd]]
+CommandRunner = Callable[[Sequence[str], Mapping[str, str]], Awaitable[CallEnd]]
 """Runs a command with extra environment variables. Raises CloudError if the command cannot start."""
 
 
@@ -42,7 +42,7 @@ class Provider(ABC):
     package: ClassVar[str] = ""
     """The Debian package that contains the provider's CLI."""
 
-    def __init__(self, settings: Settings, run: Run) -> None:
+    def __init__(self, settings: Settings, run: CommandRunner) -> None:
         self._settings, self._run, self._address = settings, run, ip_address(settings.address)
 
     @property
@@ -138,7 +138,7 @@ class _Aws(Provider):
         return await self._output(command, {"AWS_PAGER": ""})
 
 
-class AwsRoute(_Aws):
+class AwsRouteProvider(_Aws):
     """Moves an address outside the AWS VPC by updating route tables. Works across availability zones."""
 
     _without_route: frozenset[str] = frozenset()
@@ -193,7 +193,7 @@ class AwsRoute(_Aws):
         return "" if self._is_forwarding else found
 
 
-class AwsPrivate(_Aws):
+class AwsPrivateIpProvider(_Aws):
     """Moves a secondary private IPv4 address within its AWS subnet. An Elastic IP address follows it."""
 
     @override
@@ -224,7 +224,7 @@ class _FloatingIp(msgspec.Struct, frozen=True):
     server: int | None = None
 
 
-class Hetzner(Provider):
+class HetznerProvider(Provider):
     """Moves a Floating IP of the Hetzner Cloud."""
 
     package = "hcloud-cli"
@@ -261,7 +261,7 @@ class Hetzner(Provider):
         return await self._output((self.program, "floating-ip", *argv), endpoint)
 
 
-class Command(Provider):
+class CommandProvider(Provider):
     """Moves an address in any other cloud by running a program that the administrator supplies."""
 
     @property
@@ -280,7 +280,7 @@ class Command(Provider):
     @override
     async def other_target(self) -> str:
         result = await self._run((*self._argv, "check"), {"QUORATE_ADDRESS": str(self._address)})
-        if result.exit_code not in (0, POINTS_ELSEWHERE):
+        if result.exit_code not in (0, EXIT_ASSIGNED_ELSEWHERE):
             raise CloudError(self._failure(result))
         return "" if result.exit_code == 0 else result.output.strip().rpartition("\n")[2] or "another machine"
 
@@ -289,9 +289,9 @@ class Command(Provider):
         await self._output((*self._argv, "assign"), {"QUORATE_ADDRESS": str(self._address)})
 
 
-PROVIDERS: Final[Mapping[str, Callable[[Settings, Run], Provider]]] = {
-    "aws-route": AwsRoute,
-    "aws-private": AwsPrivate,
-    "hetzner": Hetzner,
-    "command": Command,
+PROVIDERS: Final[Mapping[str, Callable[[Settings, CommandRunner], Provider]]] = {
+    "aws-route": AwsRouteProvider,
+    "aws-private": AwsPrivateIpProvider,
+    "hetzner": HetznerProvider,
+    "command": CommandProvider,
 }

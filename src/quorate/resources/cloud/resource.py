@@ -34,9 +34,9 @@ POLL_INTERVALS_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
 """The polling intervals once the address points at this node. The last one repeats."""
 RETRY_DELAYS_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 """The backoff delays after failed attempts. They grow because clouds rate-limit requests."""
-CONFLICT_THRESHOLD: Final = 3
-CORRECTION_PERIOD_S: Final = 600.0
-CHECK_TIMEOUT_S: Final = 0.5
+REASSIGN_WARNING_THRESHOLD: Final = 3
+REASSIGN_WINDOW_S: Final = 600.0
+METADATA_CHECK_TIMEOUT_S: Final = 0.5
 """The timeout for the metadata service in `check_node`."""
 
 
@@ -57,7 +57,7 @@ class CloudAddress(ResourceType):
             return check_program("command_line", provider.program, settings.user)
         reason, is_installed = "", shutil.which(provider.program) is not None
         try:
-            async with asyncio.timeout(CHECK_TIMEOUT_S):
+            async with asyncio.timeout(METADATA_CHECK_TIMEOUT_S):
                 await provider.identify()
         except (CloudError, TimeoutError) as problem:
             reason = str(problem) or f"the metadata service at {settings.metadata_url} does not respond"
@@ -130,7 +130,7 @@ class CloudAddress(ResourceType):
             arrived.set()
             for pause_s in _pauses(POLL_INTERVALS_S):
                 await asyncio.sleep(pause_s)
-                corrections_s = [at_s for at_s in corrections_s if clock.time() - at_s < CORRECTION_PERIOD_S]
+                corrections_s = [at_s for at_s in corrections_s if clock.time() - at_s < REASSIGN_WINDOW_S]
                 try:
                     if target := await provider.other_target():
                         break
@@ -192,6 +192,6 @@ def _pauses(pauses_s: Sequence[float]) -> itertools.chain[float]:
 
 
 def _conflict_warning(address: str, corrections_s: Sequence[float]) -> str:
-    if len(corrections_s) < CONFLICT_THRESHOLD:
+    if len(corrections_s) < REASSIGN_WARNING_THRESHOLD:
         return ""
     return f"somebody else moves {address} again and again; look for another cluster or a script that manages it"

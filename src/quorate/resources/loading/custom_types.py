@@ -34,15 +34,15 @@ from quorate.runtime.own_programs import python_module
 from quorate.runtime.process_setup import quorate_environment
 from quorate.sdk.resource_type import ResourceType
 
-ENTRY_POINTS: Final = "quorate.types"
+ENTRY_POINT_GROUP: Final = "quorate.types"
 LOAD_TIMEOUT_S: Final = 10.0
-RETRY_S: Final = 60.0
+LOAD_RETRY_DELAY_S: Final = 60.0
 """Seconds before retrying a type whose load timed out. The machine may have been busy."""
 
 _CLASS: Final = re.compile(r"[\w.]{1,200}:\w{1,100}")
 
 
-class TypeUnusable(ValueError):
+class TypeLoadError(ValueError):
     """Raised if this node cannot find or load a custom resource type. The message says why."""
 
 
@@ -75,7 +75,7 @@ def _directories() -> list[Path]:
     ]
 
 
-def type_file(name: str) -> Path | None:
+def find_type_file(name: str) -> Path | None:
     """Return the source file of a custom resource type on this node, or None if there is no such file."""
     files = (directory / f"{name}.py" for directory in _directories() if TYPE_NAME_PATTERN.fullmatch(name))
     return next((file for file in files if file.exists()), None)
@@ -89,63 +89,63 @@ def custom_type_names() -> tuple[str, ...]:
         for path in directory.glob("*.py")
         if TYPE_NAME_PATTERN.fullmatch(path.stem)
     }
-    return tuple(sorted(names | set(entry_points(group=ENTRY_POINTS).names)))
+    return tuple(sorted(names | set(entry_points(group=ENTRY_POINT_GROUP).names)))
 
 
 def load_type(name: str) -> type[ResourceType]:
-    """Import a custom resource type, and return its class. Raises TypeUnusable.
+    """Import a custom resource type, and return its class. Raises TypeLoadError.
 
     A type file is reloaded if it has changed. A package is loaded only once per process.
     """
     location = _locate(name)
-    return load_from(location, _mtime_ns(location))
+    return load_type_from(location, _mtime_ns(location))
 
 
 def read_manifest(name: str) -> Manifest:
-    """Return the manifest of a type without loading its code into this process. Raises TypeUnusable.
+    """Return the manifest of a type without loading its code into this process. Raises TypeLoadError.
 
     The result is cached until the type's file or package version changes.
     """
     location = _locate(name)
     version = f"{location} {_mtime_ns(location)} {_package_version(name)}"
-    timed_out = TypeUnusable(f"{location} was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process")
+    timed_out = TypeLoadError(f"{location} was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process")
     if time.monotonic() < _retry_at_s.get((name, version), 0.0):
         raise timed_out
     try:
         result = _read_cached(name, version)
     except _NoResponse:
-        _retry_at_s[name, version] = time.monotonic() + RETRY_S
+        _retry_at_s[name, version] = time.monotonic() + LOAD_RETRY_DELAY_S
         raise timed_out from None
     if result.manifest is None:
-        raise TypeUnusable(result.problem)
+        raise TypeLoadError(result.problem)
     return result.manifest
 
 
-def read_manifest_of_code(name: str, code: str) -> Manifest:
-    """Run a resource type's source code in a subprocess, and return its manifest. Raises TypeUnusable."""
+def read_manifest_from_source(name: str, code: str) -> Manifest:
+    """Run a resource type's source code in a subprocess, and return its manifest. Raises TypeLoadError."""
     try:
         result = _run_reader(name, "-", code=code.encode())
     except _NoResponse:
-        raise TypeUnusable(f"it was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process") from None
+        raise TypeLoadError(f"it was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process") from None
     if result.manifest is None:
-        raise TypeUnusable(result.problem)
+        raise TypeLoadError(result.problem)
     return result.manifest
 
 
 def _locate(name: str) -> Path | str:
     if ":" in name:
         if not _CLASS.fullmatch(name):
-            raise TypeUnusable(f"{quote_name(name)} does not have the form module:Class")
+            raise TypeLoadError(f"{quote_name(name)} does not have the form module:Class")
         return name
-    if path := type_file(name):
+    if path := find_type_file(name):
         return path
     if TYPE_NAME_PATTERN.fullmatch(name) and (entry_point := _entry_point(name)):
         return entry_point.value
-    raise TypeUnusable(f"this node has no resource type {name}")
+    raise TypeLoadError(f"this node has no resource type {name}")
 
 
 def _entry_point(name: str) -> EntryPoint | None:
-    return next(iter(entry_points(group=ENTRY_POINTS, name=name)), None)
+    return next(iter(entry_points(group=ENTRY_POINT_GROUP, name=name)), None)
 
 
 def _package_version(name: str) -> str:
@@ -154,8 +154,8 @@ def _package_version(name: str) -> str:
     return f"{package.name} {package.version}" if package is not None else ""
 
 
-def versioned_manifest(name: str) -> Manifest:
-    """Load a type, and return its manifest with the version of its code. Raises TypeUnusable.
+def load_versioned_manifest(name: str) -> Manifest:
+    """Load a type, and return its manifest with the version of its code. Raises TypeLoadError.
 
     The version is the package version, or a prefix of the file's digest.
     """
@@ -168,8 +168,8 @@ def versioned_manifest(name: str) -> Manifest:
     return replace(kind.manifest, code_version=version, is_registered=is_registered)
 
 
-def manifest_in_code(name: str, code: bytes) -> Manifest:
-    """Run a resource type's source code in this process, and return its manifest. Raises TypeUnusable."""
+def load_manifest_from_source(name: str, code: bytes) -> Manifest:
+    """Run a resource type's source code in this process, and return its manifest. Raises TypeLoadError."""
     path = Path(f"{name}.py")
     return _load_checked(path, lambda: _class_in_code(path, code)).manifest
 
@@ -179,8 +179,8 @@ def _mtime_ns(location: Path | str) -> int:
 
 
 @functools.cache
-def load_from(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
-    """Load the class of a type from a file or from the import path `module:Class`. Raises TypeUnusable.
+def load_type_from(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
+    """Load the class of a type from a file or from the import path `module:Class`. Raises TypeLoadError.
 
     `mtime_ns` is only part of the cache key, so that a changed file is reloaded.
     """
@@ -193,30 +193,30 @@ def load_from(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
 def _load_checked(location: Path | str, load: Callable[[], object]) -> type[ResourceType]:
     try:
         found = load()
-    except TypeUnusable:
+    except TypeLoadError:
         raise
     except (Exception, SystemExit) as problem:
-        raise TypeUnusable(f"{location} cannot be loaded: {type(problem).__name__}: {problem}") from problem
+        raise TypeLoadError(f"{location} cannot be loaded: {type(problem).__name__}: {problem}") from problem
     if not (isinstance(found, type) and issubclass(found, ResourceType) and hasattr(found, "manifest")):
-        raise TypeUnusable(f"{location} is not a resource type with a manifest")
+        raise TypeLoadError(f"{location} is not a resource type with a manifest")
     try:
         # Authors can pass values of any type. The round trip validates them and converts strings such as kind="integer"
         # to enum members.
         found.manifest = decode(encode(found.manifest), Manifest, "manifest")
     except (CorruptData, TypeError) as problem:
-        raise TypeUnusable(f"the manifest in {location} has a value of a wrong type: {problem}") from problem
+        raise TypeLoadError(f"the manifest in {location} has a value of a wrong type: {problem}") from problem
     faults = check_manifest(found.manifest)
     if has_errors(faults):
-        raise TypeUnusable(f"the manifest in {location} is not valid: {'; '.join(fault.what for fault in faults)}")
+        raise TypeLoadError(f"the manifest in {location} is not valid: {'; '.join(fault.what for fault in faults)}")
     return found
 
 
 def _class_in_file(path: Path) -> object:
     """Execute a file that only root can modify, and return the resource type in it."""
     if reason := writable_file_problem(str(path.absolute())):
-        raise TypeUnusable(f"{path} must not run as root, because {reason}")
+        raise TypeLoadError(f"{path} must not run as root, because {reason}")
     if not path.is_file():
-        raise TypeUnusable(f"{path} is missing, or is not a regular file")
+        raise TypeLoadError(f"{path} is missing, or is not a regular file")
     return _class_in_code(path, path.read_bytes())
 
 
@@ -233,7 +233,7 @@ def _class_in_code(path: Path, code: bytes) -> object:
                 return one
             others += [manifest.name] if isinstance(manifest, Manifest) else []
     only = f", but only {', '.join(others)}; the file and the type must have the same name" if others else ""
-    raise TypeUnusable(f"{path} has no resource type whose manifest has the name {path.stem}{only}")
+    raise TypeLoadError(f"{path} has no resource type whose manifest has the name {path.stem}{only}")
 
 
 def _class_in_package(location: str) -> object:

@@ -6,7 +6,12 @@ import os
 import sys
 
 from quorate.model.base import encode
-from quorate.resources.loading.custom_types import ManifestResult, TypeUnusable, manifest_in_code, versioned_manifest
+from quorate.resources.loading.custom_types import (
+    ManifestResult,
+    TypeLoadError,
+    load_manifest_from_source,
+    load_versioned_manifest,
+)
 
 
 def main() -> None:
@@ -18,8 +23,10 @@ def main() -> None:
     with os.fdopen(os.dup(1), "wb") as stdout, open(os.devnull, "wb") as devnull:  # noqa: PTH123 - a device
         os.dup2(devnull.fileno(), 1)
         try:
-            found = ManifestResult(manifest=versioned_manifest(name) if code is None else manifest_in_code(name, code))
-        except TypeUnusable as problem:
+            found = ManifestResult(
+                manifest=load_versioned_manifest(name) if code is None else load_manifest_from_source(name, code)
+            )
+        except TypeLoadError as problem:
             found = ManifestResult(problem=str(problem))
         stdout.write(encode(found))
 

@@ -32,7 +32,7 @@ from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.ocf import metadata as ocf_metadata
-from quorate.resources.ocf.metadata import AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
+from quorate.resources.ocf.metadata import AgentLoadError, AgentMetadata, AgentParameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.child_programs import ChildProgram
@@ -45,16 +45,16 @@ from quorate.sdk.resource_type import (
     ResourceFailed,
 )
 
-RUNNING: Final = frozenset({0, 8, 190, 191})
-DEGRADED: Final = frozenset({190, 191})
-PROMOTED: Final = frozenset({8, 191})
-DEPTH: Final = "monitor_depth"
-PROMOTE: Final = "promote"
+RUNNING_EXIT_CODES: Final = frozenset({0, 8, 190, 191})
+DEGRADED_EXIT_CODES: Final = frozenset({190, 191})
+PROMOTED_EXIT_CODES: Final = frozenset({8, 191})
+MONITOR_DEPTH_PROPERTY: Final = "monitor_depth"
+PROMOTE_PROPERTY: Final = "promote"
 TIMEOUT_PROPERTIES: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
-MAX_TIMEOUT_MS: Final = 86_400_000
-META_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *TIMEOUT_PROPERTIES.values()})
+MAX_ACTION_TIMEOUT_MS: Final = 86_400_000
+META_PROPERTIES: Final = frozenset({MONITOR_DEPTH_PROPERTY, PROMOTE_PROPERTY, *TIMEOUT_PROPERTIES.values()})
 """The properties that are not passed to the agent as parameters."""
-PACEMAKER_SHIMS: Final = Path(__file__).with_name("pacemaker")
+PACEMAKER_SHIM_DIRECTORY: Final = Path(__file__).with_name("pacemaker")
 CLONE_META_ATTRIBUTES: Final = (
     "clone_max",
     "clone_node_max",
@@ -64,17 +64,19 @@ CLONE_META_ATTRIBUTES: Final = (
     "promoted_node_max",
 )
 """Pacemaker's meta-attributes that tell an agent how many clone instances run, and how many are promoted."""
-UNPROMOTED_AGENTS: Final = frozenset({"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"})
+OPTIONALLY_PROMOTABLE_AGENTS: Final = frozenset(
+    {"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"}
+)
 """The agents that run a single instance without promotion, unless replication is configured."""
-NOT_RUNNING: Final = 7
-NOT_INSTALLED: Final = 5
-HARD_ERRORS: Final = frozenset({2, 3, 4, 5})
-NOT_CONFIGURED: Final = 6
-VALIDATE: Final = "validate-all"
+OCF_NOT_RUNNING: Final = 7
+OCF_ERR_INSTALLED: Final = 5
+HARD_ERROR_EXIT_CODES: Final = frozenset({2, 3, 4, 5})
+OCF_ERR_CONFIGURED: Final = 6
+VALIDATE_ACTION: Final = "validate-all"
 VALIDATE_TIMEOUT_S: Final = 10.0
-INVALID_PARAMETERS: Final = frozenset({2, 6})
+BAD_PARAMETER_EXIT_CODES: Final = frozenset({2, 6})
 """The exit codes for invalid parameters. All other errors mean that something is missing on this node."""
-NOT_VALIDATED: Final = frozenset({None, 3})
+INCONCLUSIVE_EXIT_CODES: Final = frozenset({None, 3})
 """The exit codes of a `validate-all` that timed out or is not implemented."""
 AGENTS_REJECTING_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
 """The agents that reject their own defaults with exit code 2, although the service starts with them."""
@@ -82,7 +84,7 @@ AGENTS_REJECTING_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
 REPLICATION_PARAMETERS: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
 """The parameter that makes each of these agents expect replicas on other nodes."""
 
-MAX_REASONS: Final = 3
+MAX_EXIT_REASONS: Final = 3
 """The maximum number of exit reasons in a message. The first often gives the cause, and the last the effect."""
 MAX_LOGGED_LINES: Final = 30
 """How many output lines of a failed action are written to the node's log."""
@@ -107,7 +109,7 @@ which outlive all processes. So their groups fail over only once the lost node i
 ADDRESS_PARAMETERS: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
 """The name of the parameter with the IP address, for each agent that adds one. The address is checked after `stop`,
 because IPaddr2 reports success without removing it if the interface is down."""
-ADDRESS_CHECK_MS: Final = 5_000
+REMOVE_ADDRESS_TIMEOUT_MS: Final = 5_000
 DISKLESS_AGENTS: Final = frozenset(ADDRESS_PARAMETERS) | {
     f"heartbeat:{name}"
     for name in ("IPsrcaddr", "MailTo", "Route", "SendArp", "iface-bridge", "iface-macvlan", "iface-vlan", "symlink")
@@ -115,7 +117,7 @@ DISKLESS_AGENTS: Final = frozenset(ADDRESS_PARAMETERS) | {
 """The agents whose `stop` needs no file on a cluster-managed disk (resource-agents 4.12).
 
 Others can mistake a missing file for a stopped service: without its XML file, VirtualDomain leaves the VM running."""
-REMOVE_ADDRESS: Final = read_script(__file__, "remove-address")
+REMOVE_ADDRESS_SCRIPT: Final = read_script(__file__, "remove-address")
 
 
 class OcfAgent(SandboxedService):
@@ -137,12 +139,12 @@ class OcfAgent(SandboxedService):
     async def probe(self) -> str:
         """Run the agent's one-shot `monitor`. Return a short message if the service already runs, or else ""."""
         result = await self._probe()
-        return "its agent finds it there" if result.exit_code in RUNNING else ""
+        return "its agent finds it there" if result.exit_code in RUNNING_EXIT_CODES else ""
 
     @override
     async def end_found(self) -> None:
         """Stop a service that the cluster did not start, unless the agent reports it stopped or not installed."""
-        if (await self._probe()).exit_code not in {NOT_RUNNING, NOT_INSTALLED}:
+        if (await self._probe()).exit_code not in {OCF_NOT_RUNNING, OCF_ERR_INSTALLED}:
             check_exit_code("stop", await self._call("stop"))
 
     async def clean_up(self, *, may_use_disk: bool) -> None:
@@ -153,7 +155,7 @@ class OcfAgent(SandboxedService):
         """
         await self._open_sandbox()
         check_exit_code("stop", await self._call("stop"))
-        if (await self._probe()).exit_code in RUNNING:
+        if (await self._probe()).exit_code in RUNNING_EXIT_CODES:
             raise ResourceFailed("the agent still finds the service, although stop has succeeded")
         name = f"{self.provider}:{self.agent}"
         if may_use_disk and name not in DISKLESS_AGENTS:
@@ -171,11 +173,11 @@ class OcfAgent(SandboxedService):
         if self._probed is None:
             await self.terminate()
         monitor = await self._start()
-        if self._promotes and monitor.exit_code in RUNNING - PROMOTED:
+        if self._promotes and monitor.exit_code in RUNNING_EXIT_CODES - PROMOTED_EXIT_CODES:
             check_exit_code("promote", await self._call("promote"))
             monitor = await self._call("monitor")
         if monitor.exit_code not in self._expected:
-            raise ResourceFailed(f"{failure_text('monitor', monitor)}, although start had succeeded")
+            raise ResourceFailed(f"{failure_message('monitor', monitor)}, although start had succeeded")
 
     async def _start(self) -> CallEnd:
         """Call `start`, and return the result of a subsequent `monitor`.
@@ -183,13 +185,13 @@ class OcfAgent(SandboxedService):
         After a crash, stale files may say that the service is running. In that case, call `stop` first.
         """
         probe = await self._probe()
-        if probe.exit_code == NOT_INSTALLED:  # `stop` would fail too, and block the group on this node
-            raise CannotComeOnlineHere(failure_text("monitor", probe))
-        if probe.exit_code != NOT_RUNNING:  # `stop` can take seconds, so avoid it during a failover
+        if probe.exit_code == OCF_ERR_INSTALLED:  # `stop` would fail too, and block the group on this node
+            raise CannotComeOnlineHere(failure_message("monitor", probe))
+        if probe.exit_code != OCF_NOT_RUNNING:  # `stop` can take seconds, so avoid it during a failover
             await self._call("stop")
         self._changes_node, self._refusal = self.manifest.changes_more, None
         start = await self._call("start")
-        self._refusal = start.exit_code if start.exit_code in HARD_ERRORS | {NOT_CONFIGURED} else None
+        self._refusal = start.exit_code if start.exit_code in HARD_ERROR_EXIT_CODES | {OCF_ERR_CONFIGURED} else None
         check_exit_code("start", start)
         assert self._sandbox is not None
         self._left_processes = self._sandbox.running
@@ -205,8 +207,8 @@ class OcfAgent(SandboxedService):
         self._left_processes = False
         if self._promotes:
             demote = await self._call("demote")
-            if demote.exit_code not in (0, NOT_RUNNING):  # the service stops in any case
-                self.context.log(failure_text("demote", demote), level="warning")
+            if demote.exit_code not in (0, OCF_NOT_RUNNING):  # the service stops in any case
+                self.context.log(failure_message("demote", demote), level="warning")
         check_exit_code("stop", await self._call("stop"))
         self._changes_node = False
         await self.terminate()
@@ -239,28 +241,28 @@ class OcfAgent(SandboxedService):
     @override
     async def is_alive(self) -> bool:
         """Return True if the agent's `monitor` finds the service running, at the configured OCF_CHECK_LEVEL."""
-        depth = self.context.properties.get(DEPTH)
+        depth = self.context.properties.get(MONITOR_DEPTH_PROPERTY)
         return await self._monitor(depth if isinstance(depth, int) else 0)
 
     @property
     def _promotes(self) -> bool:
-        return self.context.properties.get(PROMOTE) is True
+        return self.context.properties.get(PROMOTE_PROPERTY) is True
 
     @property
     def _expected(self) -> frozenset[int]:
-        return PROMOTED if self._promotes else RUNNING
+        return PROMOTED_EXIT_CODES if self._promotes else RUNNING_EXIT_CODES
 
     async def _monitor(self, depth: int) -> bool:
         if self._sandbox is None:
             return False
         result = await self._call("monitor", depth)
-        if result.exit_code in DEGRADED:
-            self.context.report_failure("embedded", failure_text("monitor", result))
+        if result.exit_code in DEGRADED_EXIT_CODES:
+            self.context.report_failure("embedded", failure_message("monitor", result))
         elif self._degraded:
             self.context.clear_failure()
-        self._degraded = result.exit_code in DEGRADED
+        self._degraded = result.exit_code in DEGRADED_EXIT_CODES
         if result.exit_code not in self._expected:
-            raise ResourceFailed(failure_text("monitor", result))
+            raise ResourceFailed(failure_message("monitor", result))
         await self._daemons.check(self._sandbox)
         return True
 
@@ -272,14 +274,18 @@ class OcfAgent(SandboxedService):
         argv = (str(agent_path(self.provider, self.agent)), action)
         timeout_ms = self._timeout_ms(action, self.context.properties)
         result = await wait_with_progress(self.context, doing, self._run(argv, environment, timeout_ms))
-        if result.exit_code not in RUNNING | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
+        if result.exit_code not in RUNNING_EXIT_CODES | ({OCF_NOT_RUNNING} if is_probe or action == "stop" else set()):
             # The failure message has only the last lines, but the cause is often in an earlier one.
             for line in [line for line in result.output.splitlines() if line.strip()][-MAX_LOGGED_LINES:]:
                 self.context.log(f"{action}: {line}", level="warning")
         if result.exit_code is None and result.signal is None:
             limit = f"{TIMEOUT_PROPERTIES[action]}={timeout_ms}" if action in TIMEOUT_PROPERTIES else f"{timeout_ms} ms"
             return CallEnd(exit_code=None, output=f"{result.output}\n{_REASON}the limit is {limit}")
-        if action == "stop" and result.exit_code in RUNNING | {NOT_RUNNING} and await self._keeps_address(environment):
+        if (
+            action == "stop"
+            and result.exit_code in RUNNING_EXIT_CODES | {OCF_NOT_RUNNING}
+            and await self._keeps_address(environment)
+        ):
             return CallEnd(exit_code=1, output=f"{_REASON}it reports success, but the address is still on this node")
         return result
 
@@ -292,7 +298,9 @@ class OcfAgent(SandboxedService):
             address = ipaddress.ip_address(str(given))
         except ValueError:
             return False
-        result = await self._run(shell_command(REMOVE_ADDRESS, str(address)), environment, ADDRESS_CHECK_MS)
+        result = await self._run(
+            shell_command(REMOVE_ADDRESS_SCRIPT, str(address)), environment, REMOVE_ADDRESS_TIMEOUT_MS
+        )
         return result.exit_code != 0
 
     @classmethod
@@ -337,12 +345,12 @@ class OcfAgent(SandboxedService):
             # Agents tell a probe from a recurring monitor by this value.
             "CRM_meta_interval": "10000" if action == "monitor" and not is_probe else "0",
             "crm_feature_set": "3.15.0",
-            **(clone_meta if values.get(PROMOTE) is True else {}),
+            **(clone_meta if values.get(PROMOTE_PROPERTY) is True else {}),
         }
         return {
-            "PATH": f"{PACEMAKER_SHIMS}:{os.defpath}:/usr/sbin:/sbin",
-            "HA_SBIN_DIR": str(PACEMAKER_SHIMS),
-            "OCF_ROOT": str(ocf_metadata.ROOT),
+            "PATH": f"{PACEMAKER_SHIM_DIRECTORY}:{os.defpath}:/usr/sbin:/sbin",
+            "HA_SBIN_DIR": str(PACEMAKER_SHIM_DIRECTORY),
+            "OCF_ROOT": str(ocf_metadata.OCF_ROOT),
             "OCF_RA_VERSION_MAJOR": "1",
             "OCF_RA_VERSION_MINOR": "1",
             "OCF_RESOURCE_INSTANCE": name,
@@ -363,10 +371,10 @@ class OcfAgent(SandboxedService):
         if values.get(parameter) not in (None, "", "none"):
             reason = f"with {parameter}, the agent needs instances on several nodes, and Quorate would run one instance"
             return PropertyRejection(reason=reason, everywhere=True)
-        if VALIDATE not in cls.metadata.actions:
+        if VALIDATE_ACTION not in cls.metadata.actions:
             return None
-        command = (str(agent_path(cls.provider, cls.agent)), VALIDATE)
-        environment = {"LANG": "C.UTF-8", **cls._variables(VALIDATE, name, values)}
+        command = (str(agent_path(cls.provider, cls.agent)), VALIDATE_ACTION)
+        environment = {"LANG": "C.UTF-8", **cls._variables(VALIDATE_ACTION, name, values)}
         try:
             ended = ChildProgram(
                 command, timeout_s=VALIDATE_TIMEOUT_S, errors="in output", environment=environment
@@ -375,38 +383,42 @@ class OcfAgent(SandboxedService):
             return None
         exit_code = None if ended.status is None or ended.status < 0 else ended.status
         result = CallEnd(exit_code=exit_code, output=ended.output.decode(errors="replace"))
-        ignored = NOT_VALIDATED | ({2} if f"{cls.provider}:{cls.agent}" in AGENTS_REJECTING_DEFAULTS else set())
-        if exit_code in RUNNING | ignored:
+        ignored = INCONCLUSIVE_EXIT_CODES | (
+            {2} if f"{cls.provider}:{cls.agent}" in AGENTS_REJECTING_DEFAULTS else set()
+        )
+        if exit_code in RUNNING_EXIT_CODES | ignored:
             return None
-        return PropertyRejection(reason=failure_text(VALIDATE, result), everywhere=exit_code in INVALID_PARAMETERS)
+        return PropertyRejection(
+            reason=failure_message(VALIDATE_ACTION, result), everywhere=exit_code in BAD_PARAMETER_EXIT_CODES
+        )
 
 
 def check_exit_code(action: str, result: CallEnd) -> None:
     """Raise the exception that corresponds to the exit code of a failed OCF action. Do nothing on success."""
-    if result.exit_code in RUNNING or (action == "stop" and result.exit_code == NOT_RUNNING):
+    if result.exit_code in RUNNING_EXIT_CODES or (action == "stop" and result.exit_code == OCF_NOT_RUNNING):
         return
-    if result.exit_code == NOT_CONFIGURED:
-        raise CannotComeOnlineAnywhere(failure_text(action, result))
-    if result.exit_code in HARD_ERRORS:
-        raise CannotComeOnlineHere(failure_text(action, result))
-    raise ResourceFailed(failure_text(action, result))
+    if result.exit_code == OCF_ERR_CONFIGURED:
+        raise CannotComeOnlineAnywhere(failure_message(action, result))
+    if result.exit_code in HARD_ERROR_EXIT_CODES:
+        raise CannotComeOnlineHere(failure_message(action, result))
+    raise ResourceFailed(failure_message(action, result))
 
 
-def failure_text(action: str, result: CallEnd) -> str:
+def failure_message(action: str, result: CallEnd) -> str:
     """Describe a failed action, including the agent's exit reasons."""
     lines = [_LOG_PREFIX.sub("", line.strip()) for line in result.output.splitlines() if line.strip()]
     reasons = [line.removeprefix(_REASON) for line in lines if line.startswith(_REASON)]
-    words = "; ".join(dict.fromkeys(reasons[-MAX_REASONS:] or lines[-1:]))
+    words = "; ".join(dict.fromkeys(reasons[-MAX_EXIT_REASONS:] or lines[-1:]))
     return f"the agent {result.words} when it was called with {action}" + (f": {words}" if words else "")
 
 
 def agent_type(type_name: str) -> type[OcfAgent]:
-    """Return the resource type for a name such as `ocf:heartbeat:nginx`. Raises AgentUnusable."""
+    """Return the resource type for a name such as `ocf:heartbeat:nginx`. Raises AgentLoadError."""
     provider, _, name = type_name.removeprefix(OCF_TYPE_PREFIX).partition(":")
     if refusal := unsupported_agent_reason(name) or unsupported_agent_reason(
         name, agent_metadata(provider, name).actions
     ):
-        raise AgentUnusable(f"the agent {name} {refusal}")
+        raise AgentLoadError(f"the agent {name} {refusal}")
     return _create_type(provider, name, agent_metadata(provider, name))
 
 
@@ -420,7 +432,7 @@ def _create_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfA
             *map(_property, metadata.parameters),
             *(_timeout_property(action, metadata.timeout_ms(action)) for action in TIMEOUT_PROPERTIES),
             *_depth_property(metadata.depths),
-            *_promote_property(metadata.actions, f"{provider}:{name}" not in UNPROMOTED_AGENTS),
+            *_promote_property(metadata.actions, f"{provider}:{name}" not in OPTIONALLY_PROMOTABLE_AGENTS),
         ),
         handle_kinds=("process",) if f"{provider}:{name}" in PROCESS_ONLY_AGENTS else ("process", "unknown"),
         can_be_suspended=f"{provider}:{name}" in PROCESS_ONLY_AGENTS,
@@ -437,9 +449,9 @@ def _timeout_property(action: str, proposed_ms: int) -> PropertyDefinition:
         name=TIMEOUT_PROPERTIES[action],
         kind=PropertyKind.INTEGER,
         unit="ms",
-        default=min(max(proposed_ms, 100), MAX_TIMEOUT_MS),
+        default=min(max(proposed_ms, 100), MAX_ACTION_TIMEOUT_MS),
         minimum=100,
-        maximum=MAX_TIMEOUT_MS,
+        maximum=MAX_ACTION_TIMEOUT_MS,
         takes_effect=ApplyTime.AT_ONCE,
         words=f"longest time for a call of the agent with `{action}`; after it, the call has failed",
     )
@@ -451,21 +463,21 @@ def _depth_property(depths: tuple[int, ...]) -> tuple[PropertyDefinition, ...]:
     words = (
         f"depth of the thorough health check ({', '.join(map(str, depths))}); a higher one can need other properties"
     )
-    return (number_property(DEPTH, words, default=0, maximum=depths[-1]),)
+    return (number_property(MONITOR_DEPTH_PROPERTY, words, default=0, maximum=depths[-1]),)
 
 
 def _promote_property(actions: frozenset[str], default: object) -> tuple[PropertyDefinition, ...]:
-    if PROMOTE not in actions:
+    if PROMOTE_PROPERTY not in actions:
         return ()
     words = "true if the service must be promoted to the primary instance after its start"
     return (
         PropertyDefinition(
-            name=PROMOTE, kind=PropertyKind.BOOLEAN, default=bool(default), words=words, same_on_all_nodes=True
+            name=PROMOTE_PROPERTY, kind=PropertyKind.BOOLEAN, default=bool(default), words=words, same_on_all_nodes=True
         ),
     )
 
 
-def _property(parameter: Parameter) -> PropertyDefinition:
+def _property(parameter: AgentParameter) -> PropertyDefinition:
     """Return the property for a parameter. Declared types are unreliable, so every value is passed as a string."""
     words = parameter.description or "no description"
     return PropertyDefinition(

@@ -20,20 +20,20 @@ from quorate.files.path_rights import writable_file_problem
 from quorate.model.base import LocalValue
 from quorate.runtime.child_programs import MAX_BYTES, ChildProgram
 
-ROOT: Final = Path("/usr/lib/ocf")
+OCF_ROOT: Final = Path("/usr/lib/ocf")
 METADATA_TIMEOUT_S: Final = 10.0
-DEFAULT_TIMEOUT_MS: Final = 60_000
+DEFAULT_ACTION_TIMEOUT_MS: Final = 60_000
 
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+-]{0,63}")
 _TIME: Final = re.compile(r"\s*([0-9]{1,6})\s*(ms|s|sec|m|min|h)?\s*")
 _UNIT_MS: Final = {"ms": 1, "s": 1_000, "sec": 1_000, "m": 60_000, "min": 60_000, "h": 3_600_000, None: 1_000}
 
 
-class AgentUnusable(ValueError):
+class AgentLoadError(ValueError):
     """Raised if an agent is missing, unsafe, or has no valid metadata. The message says why."""
 
 
-class Parameter(LocalValue):
+class AgentParameter(LocalValue):
     """One parameter of an OCF agent. `default` is only displayed, because the agent applies its defaults."""
 
     name: str
@@ -47,7 +47,7 @@ class AgentMetadata(LocalValue):
     """The parsed output of an agent's `meta-data` action."""
 
     description: str
-    parameters: tuple[Parameter, ...]
+    parameters: tuple[AgentParameter, ...]
     timeouts_ms: tuple[tuple[str, int], ...]
     """The advised timeout of each action. For `monitor`, the longest one."""
     depths: tuple[int, ...]
@@ -57,28 +57,28 @@ class AgentMetadata(LocalValue):
 
     def timeout_ms(self, action: str) -> int:
         """Return the advised timeout of an action, or one minute if the agent advises none."""
-        return dict(self.timeouts_ms).get(action, DEFAULT_TIMEOUT_MS)
+        return dict(self.timeouts_ms).get(action, DEFAULT_ACTION_TIMEOUT_MS)
 
 
 def agent_path(provider: str, name: str) -> Path:
-    """Return the path of an agent. Raises AgentUnusable if it is missing or a non-root user can modify it.
+    """Return the path of an agent. Raises AgentLoadError if it is missing or a non-root user can modify it.
 
     Root executes this path, so the names are validated strictly.
     """
-    path = ROOT / "resource.d" / provider / name
+    path = OCF_ROOT / "resource.d" / provider / name
     if not _NAME.fullmatch(provider) or not _NAME.fullmatch(name):
-        raise AgentUnusable(f"{provider}:{name} is not the name of an OCF agent")
+        raise AgentLoadError(f"{provider}:{name} is not the name of an OCF agent")
     if not path.exists():
-        raise AgentUnusable(f"this node has no OCF agent {provider}:{name}")
+        raise AgentLoadError(f"this node has no OCF agent {provider}:{name}")
     if reason := writable_file_problem(str(path)):
-        raise AgentUnusable(f"{path} must not run as root, because {reason}")
+        raise AgentLoadError(f"{path} must not run as root, because {reason}")
     if not path.is_file() or not os.access(path, os.X_OK):
-        raise AgentUnusable(f"{path} cannot be executed")
+        raise AgentLoadError(f"{path} cannot be executed")
     return path
 
 
 def agent_metadata(provider: str, name: str) -> AgentMetadata:
-    """Return the metadata of an agent. Raises AgentUnusable."""
+    """Return the metadata of an agent. Raises AgentLoadError."""
     path = agent_path(provider, name)
     status = path.stat()
     return _read(path, provider, status.st_size, status.st_mtime_ns)
@@ -87,7 +87,7 @@ def agent_metadata(provider: str, name: str) -> AgentMetadata:
 @functools.lru_cache(maxsize=512)
 def _read(path: Path, provider: str, size: int, mtime_ns: int) -> AgentMetadata:
     del size, mtime_ns  # only part of the cache key
-    environment = {"PATH": f"{os.defpath}:/usr/sbin:/sbin", "LANG": "C.UTF-8", "OCF_ROOT": str(ROOT)}
+    environment = {"PATH": f"{os.defpath}:/usr/sbin:/sbin", "LANG": "C.UTF-8", "OCF_ROOT": str(OCF_ROOT)}
     environment |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": path.name, "HA_LOGFACILITY": "none"}
     program = ChildProgram(
         (str(path), "meta-data"), timeout_s=METADATA_TIMEOUT_S, errors="dropped", environment=environment
@@ -95,18 +95,18 @@ def _read(path: Path, provider: str, size: int, mtime_ns: int) -> AgentMetadata:
     try:
         output = program.run_blocking().output
     except OSError as problem:
-        raise AgentUnusable(f"{path} does not describe itself: {problem}") from problem
+        raise AgentLoadError(f"{path} does not describe itself: {problem}") from problem
     return parse_metadata(output, str(path))
 
 
 def parse_metadata(text: bytes, source: str) -> AgentMetadata:
-    """Parse the output of `meta-data`. Raises AgentUnusable, in which `source` names the agent."""
+    """Parse the output of `meta-data`. Raises AgentLoadError, in which `source` names the agent."""
     if len(text) > MAX_BYTES or b"<!ENTITY" in text:
-        raise AgentUnusable(f"the metadata of {source} are too large, or define entities")
+        raise AgentLoadError(f"the metadata of {source} are too large, or define entities")
     try:
         root = ET.fromstring(text.strip())  # noqa: S314 - entities are refused, and root has written the agent
     except (ET.ParseError, LookupError, ValueError) as problem:  # the last two come from unknown encodings
-        raise AgentUnusable(f"the metadata of {source} are not valid XML: {problem}") from problem
+        raise AgentLoadError(f"the metadata of {source} are not valid XML: {problem}") from problem
     timeouts_ms: dict[str, int] = {}
     depths = {0}
     for action in root.iter("action"):
@@ -126,11 +126,11 @@ def parse_metadata(text: bytes, source: str) -> AgentMetadata:
     )
 
 
-def _parameter(element: ET.Element) -> Parameter:
+def _parameter(element: ET.Element) -> AgentParameter:
     content = element.find("content")
     default = (content.get("default") or "") if content is not None else ""
     options = content.iter("option") if content is not None else ()
-    return Parameter(
+    return AgentParameter(
         name=element.get("name", ""),
         description=_text(element.find("shortdesc")) or _text(element.find("longdesc")),
         required=element.get("required", "0").lower() in {"1", "true", "yes"} and not default,

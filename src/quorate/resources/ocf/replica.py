@@ -28,16 +28,16 @@ from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.ocf.agent import (
-    PACEMAKER_SHIMS,
-    PROMOTE,
-    PROMOTED,
-    RUNNING,
+    PACEMAKER_SHIM_DIRECTORY,
+    PROMOTE_PROPERTY,
+    PROMOTED_EXIT_CODES,
+    RUNNING_EXIT_CODES,
     OcfAgent,
     agent_type,
     check_exit_code,
-    failure_text,
+    failure_message,
 )
-from quorate.resources.ocf.metadata import AgentUnusable
+from quorate.resources.ocf.metadata import AgentLoadError
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError
@@ -50,19 +50,19 @@ SHIM_TIMEOUT_MS: Final = 15_000
 """The timeout for the Pacemaker shims. They wait 10 s for a daemon that is restarting."""
 MONITOR_INTERVAL_S: Final = 10.0
 """The monitor interval of a replica that follows the primary."""
-RETRY_S: Final = 1.0
+UNSYNCED_MONITOR_INTERVAL_S: Final = 1.0
 """The monitor interval of a replica that does not follow a primary yet."""
-ROLES_INTERVAL_S: Final = 3.0
+ROLE_QUERY_INTERVAL_S: Final = 3.0
 """The interval at which the primary queries which replicas follow it."""
-FOLLOW_TIMEOUT_S: Final = 60.0
+REPLICATION_START_TIMEOUT_S: Final = 60.0
 """How long one `rebuild` attempt waits for the replica to follow the primary."""
-INFINITY: Final = 1_000_000
+SCORE_INFINITY: Final = 1_000_000
 """The promotion score that agents write as INFINITY."""
-EMPTY_LIST: Final = " "
+EMPTY_NOTIFY_LIST: Final = " "
 """What Pacemaker passes for an empty list. Agents compare against this string."""
 
 
-class FollowHistory(Value, frozen=True, kw_only=True):
+class ReplicationHistory(Value, frozen=True, kw_only=True):
     """When each node's replica last replicated from a primary. Stored in the cluster database."""
 
     until: dict[str, tuple[int, int]] = {}
@@ -84,7 +84,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         self._score: int | None = None
         self._roles = CloneRoles()
         self._roles_until_s = 0.0
-        self._followed = FollowHistory()
+        self._followed = ReplicationHistory()
         self._monitor_task: asyncio.Task[None] | None = None
 
     @override
@@ -117,7 +117,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def rebuild(self, primary: Replica) -> None:
         """Follow the primary, and wait until the agent permits a promotion of this replica."""
         await self.stand_by(primary)
-        following = with_timeout(FOLLOW_TIMEOUT_S, self._follows.wait())
+        following = with_timeout(REPLICATION_START_TIMEOUT_S, self._follows.wait())
         try:
             await wait_with_progress(self.context, "waiting until the replica follows the primary", following)
         except TimeoutError:
@@ -181,7 +181,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
                     reported = str(problem)
                     self.context.log(f"the replica does not stand by: {reported}", level="warning")
             is_settled = self._may_be_promoted and (self._primary is None or self._follows.is_set())
-            await asyncio.sleep(MONITOR_INTERVAL_S if is_settled else RETRY_S)
+            await asyncio.sleep(MONITOR_INTERVAL_S if is_settled else UNSYNCED_MONITOR_INTERVAL_S)
 
     async def _notify_promotion(self, node: str) -> bool:
         """Notify the agent of the new primary. Return False if `node` is not promoted yet."""
@@ -200,12 +200,12 @@ class OcfReplica(OcfAgent, ReplicatedType):
         if self._sandbox is None:
             await self._start_standby()
         monitor = await self._call("monitor")
-        if monitor.exit_code in PROMOTED:
+        if monitor.exit_code in PROMOTED_EXIT_CODES:
             check_exit_code("demote", await self._call("demote"))
-        elif monitor.exit_code not in RUNNING:
+        elif monitor.exit_code not in RUNNING_EXIT_CODES:
             self._follows.clear()
             await super().terminate()  # the next check starts it again
-            raise ResourceFailed(failure_text("monitor", monitor))
+            raise ResourceFailed(failure_message("monitor", monitor))
         self._score = await self._query_score()
         await self._read_followed()
 
@@ -251,7 +251,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._roles_until_s:
             self._roles = await self._query_roles()
-            self._roles_until_s = now_s + ROLES_INTERVAL_S
+            self._roles_until_s = now_s + ROLE_QUERY_INTERVAL_S
         return dict.fromkeys(self._roles.standbys, self._followed.until[self.context.node])
 
     @override
@@ -277,12 +277,14 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def _read_followed(self) -> None:
         stored = await self.context.stored_values.read(self._key)
         try:
-            self._followed = decode(stored, FollowHistory, self._key) if stored is not None else FollowHistory()
+            self._followed = (
+                decode(stored, ReplicationHistory, self._key) if stored is not None else ReplicationHistory()
+            )
         except CorruptData as problem:
             raise ResourceFailed(str(problem)) from problem
 
     async def _write_followed(self, nodes: tuple[str, ...], until: tuple[int, int]) -> None:
-        followed = FollowHistory(until={**self._followed.until, **dict.fromkeys(nodes, until)})
+        followed = ReplicationHistory(until={**self._followed.until, **dict.fromkeys(nodes, until)})
         await self.context.stored_values.write(self._key, encode(followed))
         self._followed = followed
 
@@ -292,7 +294,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _query_roles(self) -> CloneRoles:
         result = await self._run(
-            (str(PACEMAKER_SHIMS / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS
+            (str(PACEMAKER_SHIM_DIRECTORY / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS
         )
         try:
             return _parse_roles(result.output, ocf_instance_name(self.context.resource_id))
@@ -300,13 +302,13 @@ class OcfReplica(OcfAgent, ReplicatedType):
             raise ResourceFailed(f"the cluster does not say where the instances run: {result.text}") from None
 
     async def _query_score(self) -> int | None:
-        argv = (str(PACEMAKER_SHIMS / "crm_master"), "-l", "reboot", "-G", "-q")
+        argv = (str(PACEMAKER_SHIM_DIRECTORY / "crm_master"), "-l", "reboot", "-G", "-q")
         result = await self._run(argv, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         text = result.output.strip()
         if result.exit_code != 0:
             return None
         if text.endswith("INFINITY"):
-            return -INFINITY if text.startswith("-") else INFINITY
+            return -SCORE_INFINITY if text.startswith("-") else SCORE_INFINITY
         return int(text) if re.fullmatch(r"[+-]?[0-9]{1,9}", text) else None
 
     @override
@@ -314,7 +316,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     def _variables(
         cls, action: str, name: str, values: Mapping[str, PropertyValue], *, depth: int = 0, is_probe: bool = False
     ) -> dict[str, str]:
-        return super()._variables(action, name, {**values, PROMOTE: True}, depth=depth, is_probe=is_probe)
+        return super()._variables(action, name, {**values, PROMOTE_PROPERTY: True}, depth=depth, is_probe=is_probe)
 
     @override
     async def _environment(self, action: str, depth: int, *, is_probe: bool = False) -> dict[str, str]:
@@ -326,7 +328,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
 
 def replicated_agent_type(type_name: str) -> type[OcfReplica]:
-    """Return the resource type for a name such as `ocf-replicated:heartbeat:redis`. Raises AgentUnusable."""
+    """Return the resource type for a name such as `ocf-replicated:heartbeat:redis`. Raises AgentLoadError."""
     name = type_name.removeprefix(REPLICATED_OCF_TYPE_PREFIX)
     return _create_type(name, agent_type(f"ocf:{name}"))
 
@@ -334,14 +336,14 @@ def replicated_agent_type(type_name: str) -> type[OcfReplica]:
 @functools.lru_cache(maxsize=512)
 def _create_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
     if not {"promote", "demote"} <= single.metadata.actions:
-        raise AgentUnusable(
+        raise AgentLoadError(
             f"the agent {name} cannot promote a replica; use the type ocf:{name}, which has one instance"
         )
     if name not in TESTED_AGENTS:
         better = (
             "postgresql, which loses no commit" if name == "heartbeat:pgsql" else f"ocf:{name}, which has one instance"
         )
-        raise AgentUnusable(
+        raise AgentLoadError(
             f"the agent {name} was not tried with replicas: it can need more of Pacemaker, or leave more than "
             f"processes behind; use the type {better}"
         )
@@ -350,7 +352,7 @@ def _create_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
         name=f"{REPLICATED_OCF_TYPE_PREFIX}{name}",
         display_name=f"Replicated OCF agent {single.agent}",
         description=f"{single.manifest.description} (with a replica on each node; as safe as the agent)",
-        properties=tuple(one for one in single.manifest.properties if one.name != PROMOTE),
+        properties=tuple(one for one in single.manifest.properties if one.name != PROMOTE_PROPERTY),
         is_replicated=True,
         keeps_acknowledged_changes=False,
     )
@@ -395,6 +397,6 @@ def notify_variables(roles: CloneRoles, resource: str, *, notify: bool) -> Mappi
     if notify:
         variables |= {"CRM_meta_notify_type": "post", "CRM_meta_notify_operation": "promote"}
     for role, names in nodes.items():
-        variables[f"CRM_meta_notify_{role}_uname"] = " ".join(names) or EMPTY_LIST
-        variables[f"CRM_meta_notify_{role}_resource"] = " ".join(resource for _ in names) or EMPTY_LIST
+        variables[f"CRM_meta_notify_{role}_uname"] = " ".join(names) or EMPTY_NOTIFY_LIST
+        variables[f"CRM_meta_notify_{role}_resource"] = " ".join(resource for _ in names) or EMPTY_NOTIFY_LIST
     return variables

@@ -13,23 +13,23 @@ from typing import Final
 from quorate.files.paths import locate_file, write_file
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.config.tls import RESTART_SETTINGS
-from quorate.resources.postgresql.replication.live_config import LiveConfig
-from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.config.tls import TLS_SETTINGS_NEEDING_RESTART
+from quorate.resources.postgresql.replication.live_config import LiveConfigManager
+from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
-from quorate.resources.postgresql.server.statements import PENDING_RESTART
+from quorate.resources.postgresql.server.statements import PENDING_RESTART_QUERY
 from quorate.resources.postgresql.validation import dry_run_command, parse_dry_run, static_errors
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
-RESTART_PROPERTIES: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
+PROPERTIES_NEEDING_RESTART: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
 """The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""
-NEW_BINARIES: Final = "the newly installed PostgreSQL"
-RETRY_S: Final = 10.0
+NEW_BINARIES_LABEL: Final = "the newly installed PostgreSQL"
+RETRY_INTERVAL_S: Final = 10.0
 """The delay before rejected values are tried again. A missing file may have been added."""
 POLL_INTERVAL_S: Final = 5.0
 """The polling interval for changes made outside the cluster: ALTER SYSTEM and package upgrades."""
-STATE_TIMEOUT_S: Final = 2.0
+STATE_FILE_TIMEOUT_S: Final = 2.0
 
 
 _ForStart = tuple[list[str], list[str]]
@@ -49,14 +49,19 @@ def _for_start(settings: Settings) -> _ForStart:
 
 def split_reloadable(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
     """Return the properties that can be applied by a reload, and the names of the changes that need a restart."""
-    old, new = ({k: v for k, v in one.parameters.items() if k.lower() in RESTART_SETTINGS} for one in (running, wanted))
+    old, new = (
+        {k: v for k, v in one.parameters.items() if k.lower() in TLS_SETTINGS_NEEDING_RESTART}
+        for one in (running, wanted)
+    )
     entries = wanted.settings
     if old != new:
         entries = [
             f"{name}={value}" for name, value in (wanted.parameters | old).items() if name not in new.keys() - old
         ]
-    possible = replace(wanted, settings=entries, **{name: getattr(running, name) for name in RESTART_PROPERTIES})
-    names = [name for name in RESTART_PROPERTIES if getattr(running, name) != getattr(wanted, name)]
+    possible = replace(
+        wanted, settings=entries, **{name: getattr(running, name) for name in PROPERTIES_NEEDING_RESTART}
+    )
+    names = [name for name in PROPERTIES_NEEDING_RESTART if getattr(running, name) != getattr(wanted, name)]
     return possible, (*names, *(name for name in old.keys() | new if old.get(name) != new.get(name)))
 
 
@@ -64,7 +69,7 @@ class Reconfigurer:
     """Applies changed properties to a PostgreSQL server. Saves the last working ones at the path from `file`."""
 
     def __init__(
-        self, directories: Directories, server: Server, setting: LiveConfig, file: Callable[[], Path | None]
+        self, directories: DirectoryManager, server: Server, setting: LiveConfigManager, file: Callable[[], Path | None]
     ) -> None:
         self.problem = ""
         """Why the server does not use the current properties, or "" if they are valid."""
@@ -83,7 +88,7 @@ class Reconfigurer:
         self._due_s = 0.0
         self._program: object = None
         self._file, self._saved = file, _SavedState()
-        self._disk = DiskExecutor("the disk of the node", STATE_TIMEOUT_S)
+        self._disk = DiskExecutor("the disk of the node", STATE_FILE_TIMEOUT_S)
 
     async def before_start(self, wanted: Settings) -> Settings:
         """Return the properties to start with: the desired ones, or the last known good ones if those were rejected.
@@ -113,7 +118,7 @@ class Reconfigurer:
         await self._directories.inspect(settings)
         self._program = await self._directories.binary_identity()
 
-    async def step(self, wanted: Settings) -> None:
+    async def apply_changes(self, wanted: Settings) -> None:
         """Reload the server with changed properties, and update `pending`. Raise QueryFailed or ResourceFailed."""
         if self._server.start_result == "answered":
             self._started = self._starting
@@ -126,11 +131,11 @@ class Reconfigurer:
             await self._load(wanted)
         else:
             self.problem = ""
-        self._tried, self._due_s = wanted, running_time_s() + (RETRY_S if self.problem else POLL_INTERVAL_S)
-        names = {name for (name,) in await self._server.query(PENDING_RESTART)}
+        self._tried, self._due_s = wanted, running_time_s() + (RETRY_INTERVAL_S if self.problem else POLL_INTERVAL_S)
+        names = {name for (name,) in await self._server.query(PENDING_RESTART_QUERY)}
         names.update(split_reloadable(self._server.settings, self._working or wanted)[1])
         is_replaced = await self._directories.binary_identity() != self._program
-        self.pending = (*sorted(names), *(NEW_BINARIES,) * is_replaced)
+        self.pending = (*sorted(names), *(NEW_BINARIES_LABEL,) * is_replaced)
 
     async def _load_state(self) -> None:
         if (file := self._file()) is not None:

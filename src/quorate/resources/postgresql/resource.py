@@ -24,28 +24,28 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import report_waiting, wait_with_progress
-from quorate.resources.postgresql.backups.backups import Backups
-from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.backups.backups import BackupManager
+from quorate.resources.postgresql.config.binaries import BinariesNotFound, find_bindir
 from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.reconfiguration import Reconfigurer
 from quorate.resources.postgresql.replication.history import HistoryArchiver, history_file_name
 from quorate.resources.postgresql.replication.initdb import create_database
 from quorate.resources.postgresql.replication.lag import StallDetector
-from quorate.resources.postgresql.replication.live_config import LiveConfig
-from quorate.resources.postgresql.replication.logins import Logins
+from quorate.resources.postgresql.replication.live_config import LiveConfigManager
+from quorate.resources.postgresql.replication.logins import LoginManager
 from quorate.resources.postgresql.replication.rebuild import Rebuilder
-from quorate.resources.postgresql.replication.slots import Slots
-from quorate.resources.postgresql.replication.stale_data import check_recovered, stale_data_error
-from quorate.resources.postgresql.replication.sync_standbys import SyncStandbys
+from quorate.resources.postgresql.replication.slots import SlotManager
+from quorate.resources.postgresql.replication.stale_data import check_recovered_position, stale_data_error
+from quorate.resources.postgresql.replication.sync_standbys import SyncStandbyManager
 from quorate.resources.postgresql.server import statements
-from quorate.resources.postgresql.server.crash import find_crash
-from quorate.resources.postgresql.server.directories import Directories, data_version
-from quorate.resources.postgresql.server.disk_check import DiskCheck
+from quorate.resources.postgresql.server.crash import find_crash_in_log
+from quorate.resources.postgresql.server.directories import DirectoryManager, data_version
+from quorate.resources.postgresql.server.disk_check import DiskWriteChecker
 from quorate.resources.postgresql.server.full_disk import FullDiskPolicy
-from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNECTION, STANDBY_MARKER, Server, server_ports
+from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNINFO, STANDBY_MARKER, Server, server_ports
 from quorate.resources.postgresql.server.session import QueryFailed
 from quorate.resources.postgresql.server.wal_end import WalInspector
-from quorate.resources.postgresql.validation import check_values
+from quorate.resources.postgresql.validation import validate_properties
 from quorate.resources.program_checks import check_program
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
@@ -54,17 +54,17 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
 
-READY_TIMEOUT_S: Final = 2.0
+STANDBY_READY_TIMEOUT_S: Final = 2.0
 """How long `stand_by` waits for the server and the primary. Slower work continues afterwards."""
 LOOKS_ALIVE_TIMEOUT_S: Final = 2.0
 IS_ALIVE_TIMEOUT_S: Final = 3.0
 """How long a new connection may wait for the first response, in the looks-alive and is-alive checks.
 
 With seven runnable processes per CPU, a server needed at most 0.3 s."""
-INTERVAL_S: Final = 0.01
+FOLLOW_RETRY_INTERVAL_S: Final = 0.01
 SLOT_CHECK_INTERVAL_S: Final = 10.0
 """The interval between checks that a standby has synchronized all logical slots."""
-BEFORE_PROMOTION: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARKER)
+PREPARE_PROMOTION_SCRIPT: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARKER)
 
 
 class Postgresql(ReplicatedType):
@@ -78,13 +78,13 @@ class Postgresql(ReplicatedType):
         settings = self.read_settings(Settings)
         try:
             programs = find_bindir(settings, data_version(settings))
-        except (NoBinaries, OSError) as problem:
+        except (BinariesNotFound, OSError) as problem:
             words = f"PostgreSQL can use {settings.data_folder}"
             return (
                 NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_folder"),
             )
         server = programs / "postgres"
-        values = await check_values(settings, server)
+        values = await validate_properties(settings, server)
         return (
             *check_program("program_folder", str(server), settings.user),
             await server_ports(settings).node_check(),
@@ -94,7 +94,7 @@ class Postgresql(ReplicatedType):
     @override
     async def open(self) -> None:
         """Create the helpers that manage this replica, without starting PostgreSQL."""
-        self._directories = Directories(self.context.resource_id)
+        self._directories = DirectoryManager(self.context.resource_id)
         settings, directories = self.read_settings(Settings), self._directories
         self._server = Server(
             self.context,
@@ -104,23 +104,25 @@ class Postgresql(ReplicatedType):
             lambda: directories.bindir,
             lambda: directories.version,
         )
-        self._logins = Logins(self.context, self._server)
-        self._config = LiveConfig(self.context, self._directories, self._server, self._logins)
-        self._sync_standbys = SyncStandbys(self.context, self._server, self._config)
+        self._logins = LoginManager(self.context, self._server)
+        self._config = LiveConfigManager(self.context, self._directories, self._server, self._logins)
+        self._sync_standbys = SyncStandbyManager(self.context, self._server, self._config)
         self._wal = WalInspector(self._server)
-        self._backups = Backups(self.context, self._directories, self._server, lambda: self.read_settings(Settings))
+        self._backups = BackupManager(
+            self.context, self._directories, self._server, lambda: self.read_settings(Settings)
+        )
         self._rebuilder = Rebuilder(self.context, self._directories, self._server, self._logins)
         self._disk = FullDiskPolicy(self.context, self._directories, self._server)
-        self._disk_check = DiskCheck(self.context, self._server)
+        self._disk_check = DiskWriteChecker(self.context, self._server)
         self._reconfigurer = Reconfigurer(self._directories, self._server, self._config, lambda: self.own_file)
-        self._slots = Slots(self.context, self._server)
+        self._slots = SlotManager(self.context, self._server)
         self._stall = StallDetector(running_time_s())
         self._slot_problem, self._slots_due_s = "", 0.0
         self._is_primary = self._is_standby = False
         """Whether the server runs on complete data, as primary or as standby."""
         self._is_sealed = False
         """True if the standby is guaranteed to receive no WAL."""
-        self._misses_data = False
+        self._lacks_data = False
         """True if the data directory was unusable when the replica was sealed. It can recover, for example when its
         disk is mounted."""
         self._sealed_at: ReplicaPosition | None = None
@@ -158,7 +160,7 @@ class Postgresql(ReplicatedType):
     async def create(self) -> None:
         """Create an empty database, or use the one that exists in the data directory."""
         await self.terminate()
-        settings = await self._renew_settings()
+        settings = await self._reload_settings()
         await self._server.require_unused(settings)
         if (await self._directories.inspect(settings)).has_diverged:  # the administrator has chosen these data
             await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARKER}")
@@ -186,8 +188,8 @@ class Postgresql(ReplicatedType):
         settings = self._server.settings = self.read_settings(Settings)
         for directory in {settings.data_folder, adoption.folder}:
             await self._server.require_unused(settings, directory)
-        used = await self._backups.other_data.adopt(settings, adoption)
-        await self._renew_settings()
+        used = await self._backups.adopter.adopt(settings, adoption)
+        await self._reload_settings()
         await self.seal()
         while self._sealed_at is None and await self._standby_position() is None:
             report_waiting(self.context, "replaying the WAL")
@@ -199,8 +201,8 @@ class Postgresql(ReplicatedType):
 
     async def _discard_previous_data(self, primary: Replica) -> None:
         """Discard data that an administrator has superseded, but only once a primary runs with the new data."""
-        settings, other = self.read_settings(Settings), self._backups.other_data
-        if await other.is_discarded(settings, self.given_up):
+        settings, other = self.read_settings(Settings), self._backups.adopter
+        if await other.has_discarded_database(settings, self.given_up):
             self._server.settings = settings
             await self._config.write()
             if await self._rebuilder.query_state(primary) is None:
@@ -216,7 +218,7 @@ class Postgresql(ReplicatedType):
         await self._server.require_unused(self.read_settings(Settings))
         await server_ports(self.read_settings(Settings)).require_free()  # otherwise every rebuild would be wasted
         await self._discard_previous_data(primary)
-        settings = await self._renew_settings()
+        settings = await self._reload_settings()
         await self._config.write()
         tablespaces = await self._rebuilder.check(primary)
         with self._rebuilder.attempt(primary):
@@ -241,7 +243,7 @@ class Postgresql(ReplicatedType):
     async def _wait_until_consistent(self, primary: Replica) -> None:
         while True:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(READY_TIMEOUT_S):
+                async with asyncio.timeout(STANDBY_READY_TIMEOUT_S):
                     return await self._server.wait_until_ready()
             await self._rebuilder.query_state(primary)
             await self._config.write_credentials()
@@ -263,9 +265,9 @@ class Postgresql(ReplicatedType):
             await self.seal()  # only then is this replica's position exact
         self._begin_to_follow(primary)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(READY_TIMEOUT_S):
+            async with asyncio.timeout(STANDBY_READY_TIMEOUT_S):
                 while not await self._follow():  # noqa: ASYNC110 - other machines decide when it ends
-                    await asyncio.sleep(INTERVAL_S)
+                    await asyncio.sleep(FOLLOW_RETRY_INTERVAL_S)
 
     @property
     def _has_other_port(self) -> bool:
@@ -278,7 +280,7 @@ class Postgresql(ReplicatedType):
         await self.offline()
 
     async def _start_standby(self) -> None:
-        await self._directories.require_usable(await self._renew_settings())
+        await self._directories.require_usable(await self._reload_settings())
         await self._server.require_unused(self._server.settings)  # after `pg_ctl restart`, it reads the same files
         await self._config.write(readers=True)
         await self._server.start(standby=True)
@@ -294,7 +296,7 @@ class Postgresql(ReplicatedType):
                 return False
             if (primary := await self._rebuilder.query_state(self._followed)) is None:
                 return False
-            self._fits = primary.can_continue(position)
+            self._fits = primary.can_stream_to(position)
             await self._config.write_credentials()  # the primary has just accepted them
         source, login = (self._followed, self._logins.accepted) if self._fits and self._followed else (None, None)
         wanted = replace(self._config.current, primary=source, login=login, admits_clients=self._fits)
@@ -303,7 +305,7 @@ class Postgresql(ReplicatedType):
             self._is_sealed, self._sealed_at = False, None
             try:
                 if source is not None and self._config.current.primary is None:
-                    await self._slots.drop_left_over()
+                    await self._slots.drop_stale_slots()
                 await self._config.load(wanted)
             except QueryFailed:
                 return False
@@ -320,14 +322,14 @@ class Postgresql(ReplicatedType):
                 return
             try:
                 await self._config.load(replace(self._config.current, primary=None, login=None))
-                await self._server.query(statements.AWAIT_RECEIVER_EXIT)
+                await self._server.query(statements.AWAIT_WAL_RECEIVER_EXIT_SQL)
             except QueryFailed:  # it is still replaying WAL
                 await self._server.kill()
             else:
                 self._is_sealed, self._sealed_at = True, None
                 return
-        self._misses_data = not (await self._directories.inspect(self._server.settings)).usable
-        if not self._misses_data:
+        self._lacks_data = not (await self._directories.inspect(self._server.settings)).usable
+        if not self._lacks_data:
             await self._server.require_unused(self._server.settings)
             # A stopped server receives no WAL. Start it only if its position cannot be read otherwise.
             self._sealed_at = await self._stopped_position()
@@ -339,7 +341,7 @@ class Postgresql(ReplicatedType):
         """Return False if the replica needs a rebuild: its data is incomplete, or it cannot catch up."""
         if not self._server.running:
             return (await self._directories.inspect(self._server.settings)).usable
-        is_current = self._streams and self._logins.is_final(self._config.current.login)
+        is_current = self._streams and self._logins.is_current(self._config.current.login)
         if self._fits and self._followed is not None and not is_current:
             await self._follow()  # the primary may have removed needed WAL, or the keys were rotated
         elif self._followed is not None and self._server.syncs_slots and running_time_s() >= self._slots_due_s:
@@ -358,10 +360,10 @@ class Postgresql(ReplicatedType):
     async def position(self) -> ReplicaPosition | None:
         """Return the position of the newest WAL record. Restart a standby that has exited."""
         if not self._is_primary:
-            await self._backups.step_as_standby()
+            await self._backups.poll_as_standby()
         if not self._is_primary and await self._disk.withholds_position():
             return None
-        if self._misses_data and not self._server.running:
+        if self._lacks_data and not self._server.running:
             await self.seal()
         if self._is_standby and not self._server.running:
             self._start_problem = f"the standby has exited: {await self._server.startup_error()}"
@@ -407,7 +409,7 @@ class Postgresql(ReplicatedType):
             await self._config.check()
             await self._config.load_credentials()
             if primary is not None:  # otherwise a failover may wait for this replica
-                await self._reconfigurer.step(wanted)
+                await self._reconfigurer.apply_changes(wanted)
         return "ALTER SYSTEM has changed its replication settings" if self._config.was_overridden else ""
 
     async def _stopped_position(self) -> ReplicaPosition | None:
@@ -434,7 +436,7 @@ class Postgresql(ReplicatedType):
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
         await self._disk.before_start()
-        if not self._is_standby or self._has_other_port or await self._server.listening_fault():
+        if not self._is_standby or self._has_other_port or await self._server.listen_error():
             await self.offline()
         previous = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
         try:
@@ -442,7 +444,7 @@ class Postgresql(ReplicatedType):
             if self._server.raised_limits:  # only a server that starts as primary can lower them
                 await self.offline()
                 end = await self._promote(promotion.generation, await self._start_as(promotion))
-            await self._reconfigurer.step(self.read_settings(Settings))
+            await self._reconfigurer.apply_changes(self.read_settings(Settings))
             await self._sync_standbys.admit_clients(promotion.members, promotion.copies, end)
         except QueryFailed as problem:
             raise ResourceFailed(f"this replica did not become primary: {problem}") from problem
@@ -459,7 +461,7 @@ class Postgresql(ReplicatedType):
 
         Return the generation of its data.
         """
-        await self._directories.require_usable(await self._renew_settings())
+        await self._directories.require_usable(await self._reload_settings())
         await self._server.require_unused(self._server.settings)
         control = await self._server.control_data()
         if control.position is not None and control.position.order < promotion.reached:
@@ -469,7 +471,7 @@ class Postgresql(ReplicatedType):
         await self._server.start(standby=not was_primary)
         await wait_with_progress(self.context, "replaying the WAL", self._server.wait_until_ready())
         if control.position is None:
-            check = check_recovered(self._server, self._wal, promotion.reached, standby=not was_primary)
+            check = check_recovered_position(self._server, self._wal, promotion.reached, standby=not was_primary)
             await wait_with_progress(self.context, "replaying the WAL", check)
         return control.generation
 
@@ -482,15 +484,17 @@ class Postgresql(ReplicatedType):
                 f"the database has the timeline {previous}, so the generation {generation} is too low"
             )
         unused = (history_file_name(number) for number in range(previous + 1, generation))
-        end = await self._server.run(*shell_command(BEFORE_PROMOTION, self._server.settings.data_folder, *unused))
+        end = await self._server.run(
+            *shell_command(PREPARE_PROMOTION_SCRIPT, self._server.settings.data_folder, *unused)
+        )
         if end.exit_code != 0:
             raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")
         await self._config.load_credentials()
         await self._backups.before_promotion()
-        role = self._logins.begin_as_primary(generation)
-        self._server.disconnect(REPLICATION_CONNECTION)  # a primary lists such sessions among its standbys
+        role = self._logins.role_setup_statements(generation)
+        self._server.disconnect(REPLICATION_CONNINFO)  # a primary lists such sessions among its standbys
         return await self._config.block_commits(
-            statements.TERMINATE_READERS, statements.promote(generation), *role, reject_clients=True
+            statements.TERMINATE_READERS_SQL, statements.promote_sql(generation), *role, reject_clients=True
         )
 
     @override
@@ -515,17 +519,20 @@ class Postgresql(ReplicatedType):
         assert self.promotion is not None
         try:
             followers = await self._sync_standbys.followers()
-            weak = ", ".join(words for (words,) in await self._server.query(statements.ASYNC_COMMIT_OVERRIDES))
+            weak = ", ".join(words for (words,) in await self._server.query(statements.ASYNC_COMMIT_OVERRIDES_QUERY))
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
-        self._disk_check.step()
-        await self._backups.step_as_primary()
+        self._disk_check.start_if_due()
+        await self._backups.poll_as_primary()
         problems = [weak and f"a failover can lose acknowledged commits, because {weak}"]
         for work, harm in (
             (self._renew_logins, "the certificates of the replicas cannot be renewed"),
-            (self._history.step, "the archive may lack history files that a restore needs"),
-            (lambda: self._reconfigurer.step(self.read_settings(Settings)), "changed properties cannot be loaded"),
-            (self._slots.step_as_primary, "the slots cannot be checked"),
+            (self._history.poll, "the archive may lack history files that a restore needs"),
+            (
+                lambda: self._reconfigurer.apply_changes(self.read_settings(Settings)),
+                "changed properties cannot be loaded",
+            ),
+            (self._slots.maintain_on_primary, "the slots cannot be checked"),
         ):
             try:
                 problems.append(await work() or "")
@@ -540,7 +547,7 @@ class Postgresql(ReplicatedType):
         """Renew the replication credentials. Return a warning about the TLS settings, or "" if there is none."""
         await self._config.load_credentials()
         problem = await self._logins.problem()
-        await self._logins.step_as_primary()
+        await self._logins.update_role_password()
         return problem
 
     @override
@@ -618,7 +625,7 @@ class Postgresql(ReplicatedType):
         try:
             await self._check_server()
         except ResourceFailed:
-            if crash := await find_crash(self._directories.run, Path(self._server.settings.data_folder)):
+            if crash := await find_crash_in_log(self._directories.run, Path(self._server.settings.data_folder)):
                 self.context.report_failure(*crash)  # the server is about to exit
             raise
         return True
@@ -631,10 +638,10 @@ class Postgresql(ReplicatedType):
             raise ResourceFailed("PostgreSQL refuses new clients, because somebody has begun to shut it down")
         if not await self._server.accepts_clients(IS_ALIVE_TIMEOUT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
-        if fault := await self._server.listening_fault():
+        if fault := await self._server.listen_error():
             raise ResourceFailed(fault)
         try:
-            counted = await self._server.query(statements.SYNC_STANDBYS)
+            counted = await self._server.query(statements.SYNC_STANDBYS_QUERY)
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         self._disk_check.handle_fault(has_successor=bool(counted))
@@ -642,7 +649,10 @@ class Postgresql(ReplicatedType):
             self._disk.handle_full(has_successor=bool(counted))
 
     async def _report_exit(self) -> None:
-        kind, why = await find_crash(self._directories.run, Path(self._server.settings.data_folder)) or ("general", "")
+        kind, why = await find_crash_in_log(self._directories.run, Path(self._server.settings.data_folder)) or (
+            "general",
+            "",
+        )
         if self._is_primary:
             self.context.report_failure(kind, why or "PostgreSQL has exited; its messages are in the cluster log")
 
@@ -652,9 +662,9 @@ class Postgresql(ReplicatedType):
         else:
             self.context.log("the standby has exited, and will be started again", level="warning")
 
-    async def _renew_settings(self) -> Settings:
+    async def _reload_settings(self) -> Settings:
         """Re-read the properties. The server must be stopped."""
-        self._server.settings, self._misses_data = (
+        self._server.settings, self._lacks_data = (
             await self._reconfigurer.before_start(self.read_settings(Settings)),
             False,
         )

@@ -15,14 +15,14 @@ from typing import Final
 from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, NodeCheck
 from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.backups.option_checks import check_options, check_schedules
-from quorate.resources.postgresql.config.configuration import setting_lines
+from quorate.resources.postgresql.config.configuration import render_settings
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.config.tls import custom_tls_files
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-TIMEOUT_S: Final = 20.0
-SCRIPT: Final = read_script(__file__, "try-settings")
+DRY_RUN_TIMEOUT_S: Final = 20.0
+DRY_RUN_SCRIPT: Final = read_script(__file__, "try-settings")
 _OVERRIDES: Final = {
     "listen_addresses": "",
     "shared_buffers": "16MB",
@@ -57,11 +57,11 @@ def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], 
     values["ssl"] = "on" if "ssl_cert_file" in custom_tls_files(settings) else "off"
     options = (f"--{name}={value}" for name, value in values.items())
     environment = {
-        "SETTINGS": setting_lines({**settings.parameters, "shared_preload_libraries": ", ".join(settings.preload)}),
+        "SETTINGS": render_settings({**settings.parameters, "shared_preload_libraries": ", ".join(settings.preload)}),
         "ACCESS": "".join(f"{line}\n" for line in (*settings.access, "local all all peer")),
         "IDENT": "".join(f"{line}\n" for line in settings.ident),
     }
-    return shell_command(SCRIPT, str(server), settings.data_folder, *options), environment
+    return shell_command(DRY_RUN_SCRIPT, str(server), settings.data_folder, *options), environment
 
 
 def static_errors(settings: Settings) -> str:
@@ -98,7 +98,7 @@ def parse_dry_run(output: str) -> str:
     return re.sub(r' in file "settings" line \d+', "", reason)
 
 
-async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...]:
+async def validate_properties(settings: Settings, server: Path) -> tuple[NodeCheck, ...]:
     """Validate the properties with PostgreSQL and pgBackRest. Return () if the database's OS user is missing."""
     try:
         user = pwd.getpwnam(settings.user)
@@ -110,7 +110,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
     async def run(*words: str, **variables: str) -> tuple[bool, str]:
         as_user = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups", *words)
         program = ChildProgram(
-            as_user, timeout_s=TIMEOUT_S, errors="in output", environment=environment | variables, directory="/"
+            as_user, timeout_s=DRY_RUN_TIMEOUT_S, errors="in output", environment=environment | variables, directory="/"
         )
         result = await program.run()
         return result.status == 0, result.output.decode(errors="replace")

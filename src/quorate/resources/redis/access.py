@@ -64,7 +64,7 @@ def acl_lines(
     return [f"user {name} on {' '.join(rules)}" for name, rules in users.items()]
 
 
-class KeyFiles:
+class CredentialFiles:
     """Writes and removes the certificate, key and password files of one Redis server. Only its user can read them."""
 
     def __init__(self, resource_id: str) -> None:

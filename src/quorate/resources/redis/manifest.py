@@ -9,8 +9,8 @@ import msgspec
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.existing_data import TAKE_OVER
-from quorate.resources.shared_properties import LISTEN_ADDRESSES, number_property, port_property
+from quorate.resources.existing_data import TAKE_OVER_PROPERTY
+from quorate.resources.shared_properties import LISTEN_ADDRESSES_PROPERTY, number_property, port_property
 
 MANAGED_SETTINGS: Final = (
     *("aclfile", "masterauth", "masteruser", "rename_command", "requirepass"),
@@ -50,7 +50,7 @@ MANIFEST: Final = Manifest(
             required=True,
             words="password with which clients log in",
         ),
-        TAKE_OVER,
+        TAKE_OVER_PROPERTY,
         port_property(6379, "TCP port for clients, the same on all nodes"),
         number_property(
             "replication_port",
@@ -58,7 +58,7 @@ MANIFEST: Final = Manifest(
             default=0,
             maximum=65_535,
         ),
-        LISTEN_ADDRESSES,
+        LISTEN_ADDRESSES_PROPERTY,
         PropertyDefinition(
             name="settings",
             kind=PropertyKind.STRINGS,

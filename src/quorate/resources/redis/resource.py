@@ -22,7 +22,7 @@ from quorate.resources.existing_data import foreign_database_error, no_data_erro
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.redis.manifest import MANIFEST, Settings
-from quorate.resources.redis.server import NO_STATE_ERROR, CommandFailed, Server, server_ports
+from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed, Server, server_ports
 from quorate.resources.redis.state import RedisState
 from quorate.resources.redis.tls_migration import TlsMigration
 from quorate.runtime.clock import running_time_s
@@ -30,8 +30,8 @@ from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
-INTERVAL_S: Final = 0.05
-CONNECT_STALL_S: Final = 10.0
+SYNC_POLL_INTERVAL_S: Final = 0.05
+CONNECT_STALL_TIMEOUT_S: Final = 10.0
 """A replica counts as stalled if it has had no link to its primary for this long."""
 
 
@@ -79,8 +79,8 @@ class Redis(ReplicatedType):
         if settings.take_over and not await self.has_data():
             raise no_data_error(settings.data_folder)
         await self._start()
-        with _as_failure():
-            await self._server.secure()  # no release 2 replica can have these data yet
+        with _command_errors_as_failure():
+            await self._server.require_tls_replication()  # no release 2 replica can have these data yet
         state = await self._server.state()
         if state is None:
             state = RedisState(data=secrets.token_hex(16))
@@ -104,7 +104,7 @@ class Redis(ReplicatedType):
 
     async def _data_id_of(self, primary: Replica) -> str:
         await self._check_access(None)
-        with _as_failure():
+        with _command_errors_as_failure():
             state = await self._server.state_at(
                 primary.address, plaintext=await self._tls_migration.needs_plaintext(primary.address)
             )
@@ -122,7 +122,7 @@ class Redis(ReplicatedType):
             if not self._server.running:
                 raise ResourceFailed("Redis has exited; its messages are in the cluster log")
             await self._check_access(state)
-            await asyncio.sleep(INTERVAL_S)
+            await asyncio.sleep(SYNC_POLL_INTERVAL_S)
 
     # ---------------------------------------------------------------- standby
 
@@ -153,7 +153,7 @@ class Redis(ReplicatedType):
         if primary == self._followed:
             return
         await self._server.kill_script()
-        is_unknown = self._followed is None and NO_STATE_ERROR in self._server.refusal
+        is_unknown = self._followed is None and FUNCTION_MISSING_ERROR in self._server.refusal
         if is_unknown and "keys=" in await self._send("INFO", "keyspace"):
             await self._refuse_overwrite()
         await self._send_primary(primary)
@@ -163,14 +163,14 @@ class Redis(ReplicatedType):
     def details(self) -> ReplicaDetails:
         """Return status details, which name the primary if this standby has been unable to reach it for a while."""
         primary = self._followed if self._is_standby else None
-        if primary is None or running_time_s() - self._connected_s < CONNECT_STALL_S:
+        if primary is None or running_time_s() - self._connected_s < CONNECT_STALL_TIMEOUT_S:
             return ReplicaDetails()
         place = f"{primary.node} ({primary.address}, port {self._server.settings.tls_port})"
         return ReplicaDetails(stall=f"it cannot reach the primary on {place}")
 
     async def _send_primary(self, primary: Replica | None) -> None:
         plain = primary is not None and await self._tls_migration.needs_plaintext(primary.address)
-        with _as_failure():
+        with _command_errors_as_failure():
             await self._server.follow(primary.address if primary is not None else None, plaintext=plain)
 
     async def _is_connected(self, state: RedisState | None) -> bool:
@@ -189,12 +189,12 @@ class Redis(ReplicatedType):
         if primary is not None and await self._is_connected(state):
             self._connected_s = running_time_s()
         try:
-            await server.renew()
+            await server.renew_credentials()
             if self._is_primary:
                 await self._tls_migration.check_primary()
             elif primary is not None and not server.is_secured:
                 if state is not None and state.is_secured:
-                    await server.secure()
+                    await server.require_tls_replication()
                     await self._send_primary(primary)
                 elif server.follows_plaintext or state is None or not (state.is_synchronized or state.is_resyncing):
                     await self._send_primary(primary)  # Redis ignores it if nothing has changed
@@ -311,7 +311,7 @@ class Redis(ReplicatedType):
         promotion = self.promotion
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
-        if await self._is_outdated() or await self._server.listening_fault():
+        if await self._is_outdated() or await self._server.listen_error():
             await self.offline()
         await self.seal()
         state = await self._server.state() if self._server.running else None
@@ -319,7 +319,7 @@ class Redis(ReplicatedType):
             raise CannotComeOnlineHere(f"there is no replica of the database in {self._server.settings.data_folder}")
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._is_standby = True, False
-        self._tls_migration.begin_as_primary()
+        self._tls_migration.restart_grace_period()
         # The marks of a generation must increase, even if the state was lost before a restart.
         mark = max((state.mark, *promotion.reached[1:2]))
         written = replace(state, generation=promotion.generation, mark=mark + 1)
@@ -370,7 +370,7 @@ class Redis(ReplicatedType):
         if not self._server.running:
             return False
         await self._send("PING")
-        if fault := await self._server.listening_fault():
+        if fault := await self._server.listen_error():
             raise ResourceFailed(fault)
         return True
 
@@ -386,7 +386,7 @@ class Redis(ReplicatedType):
             raise ResourceFailed(f"Redis does not store the generation of its data: {problem}") from problem
 
     async def _send(self, *command: str) -> str:
-        with _as_failure():
+        with _command_errors_as_failure():
             return await self._server.send(*command)
 
     def _on_exit(self) -> None:
@@ -398,7 +398,7 @@ class Redis(ReplicatedType):
 
 
 @contextlib.contextmanager
-def _as_failure() -> Iterator[None]:
+def _command_errors_as_failure() -> Iterator[None]:
     try:
         yield
     except CommandFailed as problem:

@@ -15,49 +15,54 @@ from quorate.resources.redis.access import (
     CLUSTER_USER,
     REPLICA_USER,
     REPLICATION_COMMANDS,
-    KeyFiles,
+    CredentialFiles,
     acl_lines,
     password_rules,
 )
 from quorate.resources.redis.manifest import Settings
-from quorate.resources.redis.state import INFO_COMMAND, READ_COMMAND, RedisState, infer_lost_state, parse_state
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
-from quorate.resources.server_processes import REDIS_IDENTITY, ServerKey
+from quorate.resources.redis.state import INFO_COMMAND, READ_STATE_COMMAND, RedisState, infer_lost_state, parse_state
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
+from quorate.resources.server_processes import REDIS_DATASET_ID_FILE, ServerKey
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
 
-CALL_TIMEOUT_MS: Final = 10_000
+PROGRAM_TIMEOUT_MS: Final = 10_000
 STOP_TIMEOUT_S: Final = 30.0
 """The timeout for a graceful stop. Redis itself waits up to 10 s for its replicas to catch up."""
-INTERVAL_S: Final = 0.02
-MAX_INTERVAL_S: Final = 0.5
-KILL_ATTEMPTS: Final = 10
-NO_PRIMARY: Final = ("127.0.0.1", "0")
+MIN_POLL_INTERVAL_S: Final = 0.02
+MAX_POLL_INTERVAL_S: Final = 0.5
+SCRIPT_KILL_ATTEMPTS: Final = 10
+DUMMY_PRIMARY_ADDRESS: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
-SOCKET: Final = "quorate.socket"
-SECURED_MARKER: Final = "quorate.secured"
+SOCKET_FILE: Final = "quorate.socket"
+TLS_ONLY_MARKER_FILE: Final = "quorate.secured"
 """The marker file in the data directory that forbids replication without TLS (see `TlsMigration`)."""
-NO_STATE_ERROR: Final = "Function not found"
+FUNCTION_MISSING_ERROR: Final = "Function not found"
 """Part of the error that Redis returns if the function `quorate_state`, which identifies the dataset, is missing."""
-FOREIGN_STATE_ERROR: Final = "script with write flag"
+FUNCTION_REPLACED_ERROR: Final = "script with write flag"
 """Part of the error that Redis returns if a client has replaced the cluster's function with one that may write."""
-WRITE_IDENTITY: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_IDENTITY)
-MARK_SECURED: Final = read_script(__file__, "note-secured", SECURED=SECURED_MARKER)
+WRITE_DATASET_ID_SCRIPT: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_DATASET_ID_FILE)
+MARK_TLS_ONLY_SCRIPT: Final = read_script(__file__, "note-secured", SECURED=TLS_ONLY_MARKER_FILE)
 
-WRITE_LIMITS: Final = ("maxmemory", "min-replicas-to-write")
+WRITE_BLOCKING_SETTINGS: Final = ("maxmemory", "min-replicas-to-write")
 """The settings that can make Redis reject writes."""
-FOREIGN_FILES, NO_TLS, NOT_SECURED = 3, 4, 5
-PREPARE: Final = read_script(
-    __file__, "prepare", NO_TLS=NO_TLS, SECURED=SECURED_MARKER, FOREIGN_FILES=FOREIGN_FILES, NOT_SECURED=NOT_SECURED
+EXIT_UNRELATED_FILES, EXIT_NO_TLS_SUPPORT, EXIT_PLAINTEXT_ALLOWED = 3, 4, 5
+PREPARE_SCRIPT: Final = read_script(
+    __file__,
+    "prepare",
+    NO_TLS=EXIT_NO_TLS_SUPPORT,
+    SECURED=TLS_ONLY_MARKER_FILE,
+    FOREIGN_FILES=EXIT_UNRELATED_FILES,
+    NOT_SECURED=EXIT_PLAINTEXT_ALLOWED,
 )
-START: Final = read_script(__file__, "start")
+START_SCRIPT: Final = read_script(__file__, "start")
 LOG_FILTER: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
 """A sed script that drops the messages that the server repeats every second while it has no primary."""
-SEND: Final = read_script(__file__, "send")
-HAS_ANY: Final = read_script(__file__, "has-any")
-READ_IDENTITY: Final = read_script(__file__, "read-identity", REDIS_IDENTITY=REDIS_IDENTITY)
+SEND_COMMAND_SCRIPT: Final = read_script(__file__, "send")
+ANY_FILE_EXISTS_SCRIPT: Final = read_script(__file__, "has-any")
+READ_DATASET_ID_SCRIPT: Final = read_script(__file__, "read-identity", REDIS_IDENTITY=REDIS_DATASET_ID_FILE)
 
 
 class CommandFailed(Exception):
@@ -77,7 +82,7 @@ class Server:
         started."""
         self.follows_plaintext = False
         """True if the running server follows its primary without TLS."""
-        self.files = KeyFiles(context.resource_id)
+        self.files = CredentialFiles(context.resource_id)
         self._own_password = ""
         self._credentials: Credentials | None = None
         """The credentials that the running server uses."""
@@ -90,7 +95,7 @@ class Server:
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
-        self._ports = ServerPorts()
+        self._ports = PortChecker()
         self._runs = False
         self._ended = asyncio.Event()
 
@@ -108,7 +113,7 @@ class Server:
         return await self._has_any(directory, "appendonlydir", "dump.rdb")
 
     async def _has_any(self, directory: str, *names: str) -> bool:
-        result = await self._call(shell_command(HAS_ANY, directory, *names))
+        result = await self._call(shell_command(ANY_FILE_EXISTS_SCRIPT, directory, *names))
         if not self._runs:
             await self.kill()
         return result.exit_code == 0
@@ -138,7 +143,7 @@ class Server:
         self.is_secured, self.follows_plaintext = await self._prepare(), False
         self._credentials = credentials = await self._current_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
-        argv = shell_command(START, self.settings.data_folder, LOG_FILTER)
+        argv = shell_command(START_SCRIPT, self.settings.data_folder, LOG_FILTER)
         result = await self._call(argv, CONFIGURATION=self._configuration(credentials))
         if result.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {result.text}")
@@ -146,36 +151,36 @@ class Server:
         self._runs = self._sandbox.running
         self._ended.clear()  # the sandbox was also empty after the preparation
         await wait_with_progress(self._context, "reading the data", self._wait_until_ready())
-        if fault := await self.listening_fault():
+        if fault := await self.listen_error():
             await self.kill()
             raise ResourceFailed(fault)
 
-    async def listening_fault(self) -> str:
+    async def listen_error(self) -> str:
         """Describe a configured address on which Redis does not listen, or return "" if it listens on all."""
-        fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
+        fault = await self._ports.listen_error(self._sandbox) if self._sandbox is not None else ""
         return fault and f"Redis {fault}"
 
     async def _prepare(self) -> bool:
         """Check the binaries and the data directory. Return True if replication requires TLS, as for new data."""
-        result = await self._call(shell_command(PREPARE, self.settings.data_folder))
-        if result.exit_code == NO_TLS:
+        result = await self._call(shell_command(PREPARE_SCRIPT, self.settings.data_folder))
+        if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(
                 "Redis on this node was built without TLS, which its replicas need; build it with BUILD_TLS=yes, or: "
                 + install_hint("redis-server")
             )
-        if result.exit_code == FOREIGN_FILES:
+        if result.exit_code == EXIT_UNRELATED_FILES:
             directory = self.settings.data_folder
             raise CannotComeOnlineHere(
                 f"{directory} has files, but no append-only file of Redis; to use a dump.rdb, "
                 "start its previous server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
             )
-        if result.exit_code not in {0, NOT_SECURED}:
+        if result.exit_code not in {0, EXIT_PLAINTEXT_ALLOWED}:
             raise ResourceFailed(f"Redis was not started: {result.text}")
         return result.exit_code == 0
 
     async def _wait_until_ready(self) -> None:
-        interval_s = INTERVAL_S
+        interval_s = MIN_POLL_INTERVAL_S
         while True:
             with contextlib.suppress(CommandFailed):  # with some settings, a replica without a primary rejects PING
                 if "loading:0" in (await self.send("INFO", "persistence")).split():
@@ -183,14 +188,14 @@ class Server:
             if not self._runs:
                 raise ResourceFailed("Redis exited during its start; its messages are in the cluster log")
             await asyncio.sleep(interval_s)
-            interval_s = min(interval_s * 1.2, MAX_INTERVAL_S)
+            interval_s = min(interval_s * 1.2, MAX_POLL_INTERVAL_S)
 
     def _configuration(self, credentials: Credentials) -> str:
         own, files = self.settings, self.files
         given = [setting.partition("=") for setting in own.settings]
         lines = [f"{name.replace('_', '-')} {value}" for name, _, value in given]
         lines += [f"bind {' '.join(own.listen_addresses)}", f"port {own.port}", "protected-mode no"]
-        lines += [f"unixsocket {SOCKET}", "unixsocketperm 700"]
+        lines += [f"unixsocket {SOCKET_FILE}", "unixsocketperm 700"]
         lines += acl_lines(
             self._started_with,
             self._own_password,
@@ -207,7 +212,7 @@ class Server:
         lines += [f"masteruser {REPLICA_USER}", f"masterauth {credentials.passwords[0]}"]
         lines += [f"replica-announce-port {own.port}"]  # clients that discover replicas cannot use the TLS port
         lines += ["appendonly yes", 'save ""', "repl-diskless-sync-delay 0"]
-        lines += [f"replicaof {' '.join(NO_PRIMARY)}", f"replica-announce-ip {_quoted(self._context.node)}"]
+        lines += [f"replicaof {' '.join(DUMMY_PRIMARY_ADDRESS)}", f"replica-announce-ip {_quoted(self._context.node)}"]
         return "\n".join(lines)
 
     async def _password(self) -> str:
@@ -222,7 +227,7 @@ class Server:
         except NoCredentials as problem:
             raise ResourceFailed(str(problem)) from problem
 
-    async def renew(self) -> None:
+    async def renew_credentials(self) -> None:
         """Make the running server use the current credentials. Raise CommandFailed or ResourceFailed."""
         previous, current = self._credentials, await self._current_credentials()
         if previous is None or current == previous:
@@ -240,7 +245,7 @@ class Server:
             await self.send("CLIENT", "KILL", "TYPE", "master")
         self._credentials = current
 
-    async def secure(self) -> None:
+    async def require_tls_replication(self) -> None:
         """Permanently disable unencrypted replication, which uses the clients' password. Raise CommandFailed."""
         if self.is_secured:
             return
@@ -248,7 +253,7 @@ class Server:
             await self.follow(None)
         await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION_COMMANDS))
         await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
-        result = await self._call(shell_command(MARK_SECURED, self.settings.data_folder))
+        result = await self._call(shell_command(MARK_TLS_ONLY_SCRIPT, self.settings.data_folder))
         if result.exit_code != 0:
             raise CommandFailed(result.text)
         self.is_secured = True
@@ -261,14 +266,14 @@ class Server:
         assert self._credentials is not None
         if plaintext != self.follows_plaintext:
             await self.send(
-                "REPLICAOF", *NO_PRIMARY
+                "REPLICAOF", *DUMMY_PRIMARY_ADDRESS
             )  # so that no connection uses one mode's password in the other mode
             options = ("tls-replication", "no" if plaintext else "yes", "masteruser", "" if plaintext else REPLICA_USER)
             password = self._started_with if plaintext else self._credentials.passwords[0]
             await self.send("CONFIG", "SET", *options, "masterauth", secret=password)
             self.follows_plaintext = plaintext
         port = self.settings.port if plaintext else self.settings.tls_port
-        await self.send("REPLICAOF", *((address, str(port)) if address else NO_PRIMARY))
+        await self.send("REPLICAOF", *((address, str(port)) if address else DUMMY_PRIMARY_ADDRESS))
 
     async def state_at(self, address: str, *, plaintext: bool) -> RedisState | None:
         """Query the replication state of a remote Redis, over TLS unless `plaintext`. Raise CommandFailed."""
@@ -289,18 +294,18 @@ class Server:
                 "--key",
                 self.files.certificate_file,
             ]
-        return parse_state(await self._run_client(("-h", address, *options, *READ_COMMAND), password))
+        return parse_state(await self._run_client(("-h", address, *options, *READ_STATE_COMMAND), password))
 
     async def send(self, *command: str, secret: str = "") -> str:
         """Send a command to this server, and return the reply. `secret` is a final argument that is kept out of argv.
 
         Raise CommandFailed if there is no reply, or if it is an error.
         """
-        options = ("-s", SOCKET, "--user", CLUSTER_USER, *(("-x",) if secret else ()))
+        options = ("-s", SOCKET_FILE, "--user", CLUSTER_USER, *(("-x",) if secret else ()))
         return await self._run_client((*options, *command), self._own_password, secret)
 
     async def _run_client(self, arguments: tuple[str, ...], password: str, secret: str = "") -> str:
-        call = shell_command(SEND, self.settings.data_folder, *arguments)
+        call = shell_command(SEND_COMMAND_SCRIPT, self.settings.data_folder, *arguments)
         result = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
         if result.exit_code != 0:
             raise CommandFailed(result.text)
@@ -313,26 +318,26 @@ class Server:
         except CommandFailed as problem:
             self.refusal = str(problem)
             return None
-        self.refusal = "" if state is not None else f"{NO_STATE_ERROR}: quorate_state"
+        self.refusal = "" if state is not None else f"{FUNCTION_MISSING_ERROR}: quorate_state"
         return state
 
     async def _stored_state(self) -> RedisState | None:
         try:
-            state = parse_state(await self.send(*READ_COMMAND))
+            state = parse_state(await self.send(*READ_STATE_COMMAND))
         except CommandFailed as problem:
-            if NO_STATE_ERROR in str(problem) or FOREIGN_STATE_ERROR in str(problem):
+            if FUNCTION_MISSING_ERROR in str(problem) or FUNCTION_REPLACED_ERROR in str(problem):
                 return None
             raise
-        if state is None or (self._known is not None and not state.can_follow(self._known)):
+        if state is None or (self._known is not None and not state.is_valid_successor_of(self._known)):
             return None
         self._known = state
         if state.data != self._written_identity:
-            result = await self._call(shell_command(WRITE_IDENTITY, self.settings.data_folder, state.data))
+            result = await self._call(shell_command(WRITE_DATASET_ID_SCRIPT, self.settings.data_folder, state.data))
             self._written_identity = state.data if result.exit_code == 0 else ""
         return state
 
     async def _lost_state(self) -> RedisState | None:
-        noted = await self._call(shell_command(READ_IDENTITY, self.settings.data_folder))
+        noted = await self._call(shell_command(READ_DATASET_ID_SCRIPT, self.settings.data_folder))
         return infer_lost_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
@@ -341,8 +346,8 @@ class Server:
         try:
             await self.send(*state.store_command())
         except CommandFailed:
-            limits = (await self.send("CONFIG", "GET", *WRITE_LIMITS)).split()
-            await self.send("CONFIG", "SET", *(word for name in WRITE_LIMITS for word in (name, "0")))
+            limits = (await self.send("CONFIG", "GET", *WRITE_BLOCKING_SETTINGS)).split()
+            await self.send("CONFIG", "SET", *(word for name in WRITE_BLOCKING_SETTINGS for word in (name, "0")))
             try:
                 await self.send(*state.store_command())
             finally:
@@ -350,7 +355,7 @@ class Server:
 
     async def kill_script(self) -> None:
         """Kill any long-running client script that makes Redis reply BUSY. As a last resort, restart Redis."""
-        for _ in range(KILL_ATTEMPTS):  # a script stops shortly after the reply
+        for _ in range(SCRIPT_KILL_ATTEMPTS):  # a script stops shortly after the reply
             if await self.state() is not None or not self.refusal.startswith("BUSY"):
                 return
             with contextlib.suppress(CommandFailed):
@@ -380,7 +385,7 @@ class Server:
                 if str(problem) != refusal:
                     self._context.log(f"Redis does not stop yet: {problem}", level="warning")
                 refusal = str(problem)
-                await asyncio.sleep(MAX_INTERVAL_S)
+                await asyncio.sleep(MAX_POLL_INTERVAL_S)
             else:
                 await self._ended.wait()
 
@@ -398,7 +403,7 @@ class Server:
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty)
-            return await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
+            return await self._sandbox.call(program, limit_ms=PROGRAM_TIMEOUT_MS)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
 
@@ -409,13 +414,13 @@ class Server:
             self._on_end()
 
 
-def server_ports(settings: Settings) -> ServerPorts:
+def server_ports(settings: Settings) -> PortChecker:
     """Return the addresses and ports on which the server must listen."""
     words = [word for entry in settings.listen_addresses for word in entry.split()]
     wildcards = {"*": ALL_IPV4, "::*": ALL_IPV6}
     hosts = {word: wildcards.get(word.removeprefix("-"), word.removeprefix("-")) for word in words}
     optional = (host for word, host in hosts.items() if word.startswith("-"))
-    return ServerPorts(hosts.values(), settings.port, settings.tls_port, one_per_name=True, optional=optional)
+    return PortChecker(hosts.values(), settings.port, settings.tls_port, one_per_name=True, optional=optional)
 
 
 def _quoted(text: str) -> str:

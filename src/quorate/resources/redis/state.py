@@ -19,14 +19,14 @@ from typing import Final
 from quorate.model.base import LocalValue, field, replace
 from quorate.sdk.replicated_type import ReplicaPosition
 
-READ_COMMAND: Final = ("FCALL_RO", "quorate_state", "0")
+READ_STATE_COMMAND: Final = ("FCALL_RO", "quorate_state", "0")
 """The command whose output `parse_state` parses."""
 INFO_COMMAND: Final = ("INFO", "replication", "persistence", "keyspace")
 """The command whose output `infer_lost_state` parses."""
-MAX_LAG_S: Final = 3
+MAX_REPLICA_LAG_S: Final = 3
 """Replicas acknowledge every second. One whose lag exceeds this no longer counts as a follower."""
 
-LIBRARY: Final = """#!lua name=quorate
+LUA_LIBRARY_TEMPLATE: Final = """#!lua name=quorate
 redis.register_function{{
   function_name = 'quorate_state',
   flags = {{'no-writes', 'allow-stale'}},
@@ -74,13 +74,15 @@ class RedisState(LocalValue, kw_only=True):
         """Return the dataset id and the two version counters, which only the cluster may change, on the primary."""
         return self.data, self.generation, self.mark
 
-    def can_follow(self, previous: RedisState) -> bool:
+    def is_valid_successor_of(self, previous: RedisState) -> bool:
         """Return False if the dataset id changed or its version went back under one primary, which is tampering."""
         return self.replid != previous.replid or (self.data == previous.data and self.stamp >= previous.stamp)
 
     def store_command(self) -> tuple[str, ...]:
         """Return the `FUNCTION LOAD` command that stores the dataset id and version counters in Redis."""
-        code = LIBRARY.format(data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured)
+        code = LUA_LIBRARY_TEMPLATE.format(
+            data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured
+        )
         return ("FUNCTION", "LOAD", "REPLACE", code)
 
 
@@ -135,7 +137,7 @@ def _parse_state(text: str) -> RedisState:
         followers={
             one["ip"]: _parse_offset(one["offset"])
             for one in replicas
-            if one["state"] == "online" and int(one["lag"]) <= MAX_LAG_S
+            if one["state"] == "online" and int(one["lag"]) <= MAX_REPLICA_LAG_S
         },
     )
 

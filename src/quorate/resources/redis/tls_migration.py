@@ -15,7 +15,7 @@ from typing import Final
 from quorate.resources.redis.server import Server
 from quorate.runtime.clock import running_time_s
 
-GRACE_PERIOD_S: Final = 60.0
+PLAINTEXT_GRACE_PERIOD_S: Final = 60.0
 """How long a primary waits for release 2 replicas, after its start or after the last one has left."""
 CONNECTION_TIMEOUT_S: Final = 0.5
 
@@ -39,7 +39,7 @@ class TlsMigration:
             and not await _accepts(address, own.tls_port)
         )
 
-    def begin_as_primary(self) -> None:
+    def restart_grace_period(self) -> None:
         """Restart the period in which a new primary still accepts replicas that connect without TLS."""
         self._needed_s, self.plaintext_replicas = running_time_s(), 0
 
@@ -51,8 +51,8 @@ class TlsMigration:
         self.plaintext_replicas = replicas.split().count("user=default")
         if self.plaintext_replicas:
             self._needed_s = running_time_s()
-        elif running_time_s() >= self._needed_s + GRACE_PERIOD_S:
-            await self._server.secure()
+        elif running_time_s() >= self._needed_s + PLAINTEXT_GRACE_PERIOD_S:
+            await self._server.require_tls_replication()
 
 
 async def _accepts(address: str, port: int) -> bool:

@@ -18,23 +18,23 @@ _HEADER: Final = struct.Struct(">7Q2I")
 """The size in sectors, four UUIDs, the device UUID, an unused field, the flags and the magic number."""
 _MAGIC_NUMBERS: Final = (0x8374026B, 0x8374026C)
 _CONSISTENT, _WAS_UP_TO_DATE = 1 << 0, 1 << 4
-JUST_CREATED: Final = 4
+UUID_JUST_CREATED: Final = 4
 
 
 class GenerationIds(Value, frozen=True, kw_only=True):
     """DRBD's generation identifiers (UUIDs) for one disk, without the role bit."""
 
-    current: int = JUST_CREATED
+    current: int = UUID_JUST_CREATED
     base: int = 0
     """The bitmap UUID: the generation since which DRBD has tracked every changed block. 0 if there is none."""
-    former: tuple[int, ...] = ()
+    history: tuple[int, ...] = ()
 
     def has(self, uuid: int) -> bool:
         """Return True if this UUID is the current generation, or an earlier one."""
-        return uuid in {self.current, self.base, *self.former} - {0}
+        return uuid in {self.current, self.base, *self.history} - {0}
 
 
-class Metadata(LocalValue, kw_only=True):
+class DrbdMetadata(LocalValue, kw_only=True):
     """DRBD's on-disk metadata."""
 
     ancestry: GenerationIds = GenerationIds()
@@ -51,7 +51,7 @@ class DiskContent(LocalValue, kw_only=True):
     """The size, DRBD metadata and file system signatures of a node's backing disk."""
 
     size_bytes: int
-    metadata: Metadata | None = None
+    metadata: DrbdMetadata | None = None
     signatures: tuple[str, ...] = ()
     """The signatures of file systems, partition tables and so on, except that of DRBD's metadata."""
 
@@ -64,17 +64,17 @@ class DiskContent(LocalValue, kw_only=True):
     @property
     def is_empty(self) -> bool:
         """Return True if the disk has no known kind of data."""
-        return not self.signatures and (self.metadata is None or self.metadata.ancestry.current == JUST_CREATED)
+        return not self.signatures and (self.metadata is None or self.metadata.ancestry.current == UUID_JUST_CREATED)
 
 
-def parse_metadata(block: bytes) -> Metadata | None:
+def parse_metadata(block: bytes) -> DrbdMetadata | None:
     """Parse the DRBD 8 metadata in the last full block of a disk. Return None if there is none."""
     sectors, current, base, *previous, identity, _, flags, magic = _HEADER.unpack_from(block)
     if magic not in _MAGIC_NUMBERS:
         return None
-    ancestry = GenerationIds(current=current & ~1, base=base & ~1, former=tuple(uuid & ~1 for uuid in previous))
+    ancestry = GenerationIds(current=current & ~1, base=base & ~1, history=tuple(uuid & ~1 for uuid in previous))
     is_up_to_date = bool(flags & _CONSISTENT and flags & _WAS_UP_TO_DATE)
-    return Metadata(ancestry=ancestry, size_bytes=sectors * 512, identity=identity, is_up_to_date=is_up_to_date)
+    return DrbdMetadata(ancestry=ancestry, size_bytes=sectors * 512, identity=identity, is_up_to_date=is_up_to_date)
 
 
 def foreign_data_problem(content: DiskContent) -> str:
@@ -87,7 +87,7 @@ def foreign_data_problem(content: DiskContent) -> str:
 
 
 def choose_resync(
-    content: DiskContent, device: str, source: Metadata, *, has_failed: bool, takes_over: bool
+    content: DiskContent, device: str, source: DrbdMetadata, *, has_failed: bool, takes_over: bool
 ) -> Literal["changes", "everything"]:
     """Choose a partial (`changes`) or full (`everything`) DRBD resync from the disk that `source` describes.
 
@@ -106,7 +106,7 @@ def choose_resync(
             "at least, or set device for this node to another disk"
         )
     own, other = content.metadata, source.ancestry
-    if content.is_empty or (own is not None and own.ancestry.current == JUST_CREATED and has_failed):
+    if content.is_empty or (own is not None and own.ancestry.current == UUID_JUST_CREATED and has_failed):
         return "everything"
     is_behind = own is not None and other.has(own.ancestry.current)
     if own is not None and own.identity == source.identity:

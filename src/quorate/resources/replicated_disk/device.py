@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import Literal, Protocol
 
 from quorate.files.drbd import DrbdStatus
-from quorate.resources.replicated_disk.content import DiskContent, Metadata
-from quorate.resources.replicated_disk.pair import Position
+from quorate.resources.replicated_disk.content import DiskContent, DrbdMetadata
+from quorate.resources.replicated_disk.pair import DiskPosition
 
-LocalState = Position | int | Literal["new", "failed"]
+PersistedReplicaState = DiskPosition | int | Literal["new", "failed"]
 """What a node's state file says about its DRBD replica: its last position as primary, or that it has no usable data.
 
 An int is the id of a dataset whose creation has started but not finished."""
 
 
-class Device(Protocol):
+class DrbdDevice(Protocol):
     """The DRBD device of one resource on this node. The methods raise ResourceProblem or FacilityError."""
 
     def status(self) -> DrbdStatus | None:
@@ -37,7 +37,7 @@ class Device(Protocol):
         """Read the backing disk's size, metadata and signatures. Raise if it is in use. DRBD must be down."""
         ...
 
-    async def metadata(self) -> Metadata | None:
+    async def metadata(self) -> DrbdMetadata | None:
         """Return the DRBD metadata on the disk. The device may be up."""
         ...
 
@@ -45,11 +45,11 @@ class Device(Protocol):
         """Write the dataset id into the DRBD metadata, recreating that unless `keeps_data`. DRBD must be down."""
         ...
 
-    async def read_state(self) -> LocalState:
+    async def read_state(self) -> PersistedReplicaState:
         """Read the replica's state file. It says "failed" after a write error, as the peer may have that write."""
         ...
 
-    async def write_state(self, state: LocalState) -> None:
+    async def write_state(self, state: PersistedReplicaState) -> None:
         """Overwrite the replica's state file on the system disk, and return once it is durable."""
         ...
 

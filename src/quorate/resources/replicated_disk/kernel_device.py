@@ -24,10 +24,10 @@ from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.packages import install_hint
 from quorate.resources.replicated_disk import connection
-from quorate.resources.replicated_disk.content import BLOCK_BYTES, DiskContent, Metadata, parse_metadata
-from quorate.resources.replicated_disk.device import Device, LocalState
+from quorate.resources.replicated_disk.content import BLOCK_BYTES, DiskContent, DrbdMetadata, parse_metadata
+from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
 from quorate.resources.replicated_disk.manifest import Settings
-from quorate.resources.replicated_disk.pair import Position
+from quorate.resources.replicated_disk.pair import DiskPosition
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
@@ -35,21 +35,25 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
 PROGRAM_TIMEOUT_S: Final = 60.0
-LONG_TIMEOUT_S: Final = 3600.0
+SLOW_OPERATION_TIMEOUT_S: Final = 3600.0
 """The timeout for operations whose duration grows with the size of the disk."""
 USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
-FAILED, STATE_LINK = drbd.DISK_FAILED_MARKER, "note"
-"""After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which `STATE_LINK` links."""
-DISK_OPTIONS: Final = ("--fencing=resource-and-stonith", "--on-io-error=call-local-io-error", "--c-fill-target=1M")
+DISK_FAILED_MARKER, STATE_FILE_SYMLINK = drbd.DISK_FAILED_MARKER, "note"
+"""After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which `STATE_FILE_SYMLINK` links."""
+DRBD_ATTACH_OPTIONS: Final = (
+    "--fencing=resource-and-stonith",
+    "--on-io-error=call-local-io-error",
+    "--c-fill-target=1M",
+)
 
 T = TypeVar("T")
 
 
 class _StoredState(Value, frozen=True, kw_only=True):
-    note: Position | int
+    note: DiskPosition | int
 
 
-class KernelDevice(Device):
+class KernelDrbdDevice(DrbdDevice):
     """Controls one DRBD device. `settings` returns the current properties, and `note` is the state file's path."""
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
@@ -91,7 +95,7 @@ class KernelDevice(Device):
 
     @override
     async def detach(self) -> None:
-        await run(drbd.DRBDSETUP, "detach", self._minor, "--force")
+        await run_program(drbd.DRBDSETUP, "detach", self._minor, "--force")
 
     @override
     async def content(self) -> DiskContent:
@@ -99,8 +103,8 @@ class KernelDevice(Device):
         return await read_content(await self._disk())
 
     @override
-    async def metadata(self) -> Metadata | None:
-        return (await _on_disk(_read_end, await self._disk())).metadata
+    async def metadata(self) -> DrbdMetadata | None:
+        return (await _on_disk(_read_size_and_metadata, await self._disk())).metadata
 
     @override
     async def prepare(self, identity: int, *, keeps_data: bool) -> None:
@@ -115,11 +119,11 @@ class KernelDevice(Device):
         return await self._context.mounts.find(self._settings.device)
 
     @override
-    async def read_state(self) -> LocalState:
+    async def read_state(self) -> PersistedReplicaState:
         try:
             text = (
                 b""
-                if (self._markers / FAILED).exists() and self._is_own()
+                if (self._markers / DISK_FAILED_MARKER).exists() and self._is_own()
                 else await in_thread(self._state_file.read_bytes)
             )
             return decode(text, _StoredState, str(self._state_file)).note
@@ -129,7 +133,7 @@ class KernelDevice(Device):
             return "failed"
 
     @override
-    async def write_state(self, state: LocalState) -> None:
+    async def write_state(self, state: PersistedReplicaState) -> None:
         def write() -> None:
             create_directory(self._state_file.parent)
             directory = os.open(self._state_file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -143,9 +147,9 @@ class KernelDevice(Device):
                 os.close(directory)
 
         if state == "failed" and self._is_own():  # the system disk may have failed, too
-            (self._markers / FAILED).touch()
+            (self._markers / DISK_FAILED_MARKER).touch()
         if (state == "new" or isinstance(state, int)) and self._is_own():
-            (self._markers / FAILED).unlink(missing_ok=True)
+            (self._markers / DISK_FAILED_MARKER).unlink(missing_ok=True)
         if state == "new":
             await in_thread(self._state_file.unlink, missing_ok=True)
         else:
@@ -158,20 +162,22 @@ class KernelDevice(Device):
         await self._remove_leftover()
         settings, disk = self._settings, await self._disk()
         if not drbd.PROC_DRBD.exists():
-            await run("modprobe", "drbd")
-        if fault := version_fault(drbd.PROC_DRBD.read_text()):
+            await run_program("modprobe", "drbd")
+        if fault := drbd_version_error(drbd.PROC_DRBD.read_text()):
             raise CannotComeOnlineHere(fault)
         if drbd.read_status(settings.minor) is not None:
-            raise CannotComeOnlineHere(f"{drbd_device_path(settings.minor)} {IN_USE_MESSAGE}")
+            raise CannotComeOnlineHere(f"{drbd_device_path(settings.minor)} {MINOR_IN_USE_MESSAGE}")
         await self._context.mounts.hold_replicated_disk(settings.minor)
         self._used, name = settings, drbd.resource_name(settings.minor)
         try:
             self._create_markers()
             await self._change_metadata("apply-al")  # after a crash, marks the blocks that may differ
-            await run(drbd.DRBDSETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
-            await run(drbd.DRBDSETUP, "new-minor", name, self._minor, "0")
+            await run_program(drbd.DRBDSETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
+            await run_program(drbd.DRBDSETUP, "new-minor", name, self._minor, "0")
             rates = (f"--c-max-rate={settings.copy_rate_mib}M", f"--c-min-rate={settings.copy_rate_mib * 100}K")
-            await self._run_long(drbd.DRBDSETUP, "attach", self._minor, disk, disk, "internal", *DISK_OPTIONS, *rates)
+            await self._run_long(
+                drbd.DRBDSETUP, "attach", self._minor, disk, disk, "internal", *DRBD_ATTACH_OPTIONS, *rates
+            )
         except Exception:
             await self.down()
             raise
@@ -187,11 +193,11 @@ class KernelDevice(Device):
         self._markers.mkdir(0o700, parents=True, exist_ok=True)
         (self._markers / drbd.DETACHED_MARKER).touch()
         if not self._is_own():  # a deleted resource had this minor number
-            (self._markers / FAILED).unlink(missing_ok=True)
+            (self._markers / DISK_FAILED_MARKER).unlink(missing_ok=True)
         self.allow_standalone(False)
         handler = drbd.MARKER_ROOT / "handler"
         for link, target in (
-            (self._markers / STATE_LINK, self._state_file),
+            (self._markers / STATE_FILE_SYMLINK, self._state_file),
             (handler, Path(__file__).with_name("handler")),
         ):
             draft = self._markers / "link"
@@ -212,14 +218,14 @@ class KernelDevice(Device):
 
     def _is_own(self) -> bool:
         with contextlib.suppress(OSError):
-            return (self._markers / STATE_LINK).readlink() == self._state_file
+            return (self._markers / STATE_FILE_SYMLINK).readlink() == self._state_file
         return False
 
     @override
     async def down(self) -> None:
         if self._is_own():
             await self._context.mounts.end_replicated_disk(self._settings.minor)
-            if drbd.read_status(self._settings.minor) is None and not (self._markers / FAILED).exists():
+            if drbd.read_status(self._settings.minor) is None and not (self._markers / DISK_FAILED_MARKER).exists():
                 shutil.rmtree(self._markers, ignore_errors=True)  # other DRBD users may take this minor now
         self._used = None
 
@@ -238,7 +244,7 @@ class KernelDevice(Device):
     async def disconnect(self) -> None:
         try:
             if (status := self.status()) is not None and not status.is_standalone:
-                await run(drbd.DRBDSETUP, *drbd.disconnect_arguments(self._settings.minor))
+                await run_program(drbd.DRBDSETUP, *drbd.disconnect_arguments(self._settings.minor))
         except ResourceFailed:  # DRBD drops the connection itself if the peer has a different secret
             if (status := self.status()) is not None and not status.is_standalone:
                 raise
@@ -252,15 +258,15 @@ class KernelDevice(Device):
 
     @override
     async def promote(self, *, is_first: bool = False) -> None:
-        await run(drbd.DRBDSETUP, "primary", self._minor, *(("--force",) if is_first else ()))
+        await run_program(drbd.DRBDSETUP, "primary", self._minor, *(("--force",) if is_first else ()))
 
     @override
     async def demote(self) -> None:
-        await run(drbd.DRBDSETUP, "secondary", self._minor)
+        await run_program(drbd.DRBDSETUP, "secondary", self._minor)
 
     @override
     async def resume(self) -> None:
-        await run(drbd.DRBDSETUP, "resume-io", self._minor)
+        await run_program(drbd.DRBDSETUP, "resume-io", self._minor)
 
     @override
     async def format(self, file_system: str) -> None:
@@ -274,13 +280,15 @@ class KernelDevice(Device):
         await asyncio.sleep(seconds)
 
     async def _run_long(self, *argv: str) -> None:
-        await wait_with_progress(self._context, f"waiting for {argv[0]}", run(*argv, timeout_s=LONG_TIMEOUT_S))
+        await wait_with_progress(
+            self._context, f"waiting for {argv[0]}", run_program(*argv, timeout_s=SLOW_OPERATION_TIMEOUT_S)
+        )
 
 
-IN_USE_MESSAGE: Final = "is in use; set another minor. To take over an existing device, stop it first"
+MINOR_IN_USE_MESSAGE: Final = "is in use; set another minor. To take over an existing device, stop it first"
 
 
-def version_fault(text: str) -> str:
+def drbd_version_error(text: str) -> str:
     """Return why the DRBD version in /proc/drbd or modinfo output is unsupported, or "" if it is supported."""
     found = re.search(r"^version:\s*([0-9.]+)", text, re.MULTILINE)
     if found is not None and found[1].startswith("8.4."):
@@ -293,8 +301,8 @@ def version_fault(text: str) -> str:
 
 async def read_content(disk: str) -> DiskContent:
     """Read the size, DRBD metadata and signatures of a disk that is not in use. Raises ResourceProblem."""
-    content = await _on_disk(lambda path: _read_end(path, os.O_EXCL), disk)
-    found = (await run("wipefs", "--noheadings", "--output", "TYPE", disk)).split()
+    content = await _on_disk(lambda path: _read_size_and_metadata(path, os.O_EXCL), disk)
+    found = (await run_program("wipefs", "--noheadings", "--output", "TYPE", disk)).split()
     others = (one for one in found if one != "drbd" or content.metadata is None)  # DRBD 9's metadata differ
     return replace(content, signatures=tuple(dict.fromkeys(others)))
 
@@ -307,14 +315,14 @@ async def _in_kernel(work: Callable[[], None]) -> None:
 
 
 @cache
-def _work_on(disk: str) -> DiskExecutor:
+def _disk_executor(disk: str) -> DiskExecutor:
     """Return the single I/O worker of a disk. A call that hangs forever would take down the whole resource host."""
     return DiskExecutor(disk, PROGRAM_TIMEOUT_S)
 
 
 async def _on_disk(work: Callable[[str], T], disk: str) -> T:
     try:
-        return await _work_on(disk).run(partial(work, disk))
+        return await _disk_executor(disk).run(partial(work, disk))
     except DiskNotResponding as problem:
         raise ResourceFailed(str(problem)) from problem
     except OSError as problem:
@@ -323,7 +331,7 @@ async def _on_disk(work: Callable[[str], T], disk: str) -> T:
         raise ResourceFailed(f"{disk} cannot be read: {problem.strerror}") from problem
 
 
-def _read_end(disk: str, flags: int = 0) -> DiskContent:
+def _read_size_and_metadata(disk: str, flags: int = 0) -> DiskContent:
     """Read the size and metadata with O_DIRECT. DRBD bypasses the page cache, which can therefore be stale."""
     opened = os.open(disk, os.O_RDONLY | os.O_DIRECT | os.O_CLOEXEC | flags)
     try:
@@ -336,7 +344,7 @@ def _read_end(disk: str, flags: int = 0) -> DiskContent:
         os.close(opened)
 
 
-async def run(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
+async def run_program(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
     """Run a system program, and return its output. Raises ResourceProblem."""
     program, path = Path(argv[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:

@@ -10,7 +10,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import Manifest, ResourceClass
-from quorate.resources.shared_properties import DISK_TIMEOUT, number_property
+from quorate.resources.shared_properties import DISK_TIMEOUT_PROPERTY, number_property
 
 MANIFEST: Final = Manifest(
     name=REPLICATED_DISK_TYPE,
@@ -57,7 +57,7 @@ MANIFEST: Final = Manifest(
             minimum=1,
             maximum=4096,
         ),
-        DISK_TIMEOUT,
+        DISK_TIMEOUT_PROPERTY,
     ),
 )
 

@@ -11,12 +11,17 @@ from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.model.text.amounts import format_size
 from quorate.resources.packages import install_hint
 from quorate.resources.replicated_disk.content import DiskContent, foreign_data_problem
-from quorate.resources.replicated_disk.kernel_device import IN_USE_MESSAGE, read_content, run, version_fault
+from quorate.resources.replicated_disk.kernel_device import (
+    MINOR_IN_USE_MESSAGE,
+    drbd_version_error,
+    read_content,
+    run_program,
+)
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceProblem
 
-OTHER_MANAGERS: Final = ("drbd.service", "drbd-reactor.service")
+CONFLICTING_SYSTEMD_UNITS: Final = ("drbd.service", "drbd-reactor.service")
 MIN_DISK_BYTES: Final = 4 << 20
 
 
@@ -29,7 +34,7 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
             "minor_free",
             "minor",
             f"{drbd_device_path(settings.minor)} is free",
-            f"it {IN_USE_MESSAGE}" if is_taken else "",
+            f"it {MINOR_IN_USE_MESSAGE}" if is_taken else "",
         ),
     ]
     try:
@@ -45,7 +50,7 @@ def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple
     if content.size_bytes < MIN_DISK_BYTES:
         return (_check("disk_usable", "device", words, f"it is smaller than {format_size(MIN_DISK_BYTES)}"),)
     if settings.takes_over_from(node):
-        return (_check("disk_usable", "device", words, take_over_fault(content)),)
+        return (_check("disk_usable", "device", words, existing_data_error(content)),)
     if settings.take_over_from:
         return (_check("disk_usable", "device", words, "" if content.metadata else foreign_data_problem(content)),)
     size = NodeCheck(
@@ -58,7 +63,7 @@ def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple
     return _check("disk_usable", "device", words, foreign_data_problem(content)), size
 
 
-def take_over_fault(content: DiskContent) -> str:
+def existing_data_error(content: DiskContent) -> str:
     """Return why the existing DRBD data on a disk cannot be adopted, or "" if it can."""
     if content.metadata is None:
         return "take_over_from names this node, but the disk has no internal metadata of DRBD 8.4"
@@ -74,7 +79,9 @@ async def _drbd_fault(settings: Settings) -> str:
     if unit := _enabled_manager():
         return f"{unit} would start devices beside the cluster; run: systemctl disable {unit}"
     try:
-        return version_fault(drbd.PROC_DRBD.read_text() if drbd.PROC_DRBD.exists() else await run("modinfo", "drbd"))
+        return drbd_version_error(
+            drbd.PROC_DRBD.read_text() if drbd.PROC_DRBD.exists() else await run_program("modinfo", "drbd")
+        )
     except ResourceProblem:
         return "the kernel has no module drbd; on Debian, linux-image-amd64 has it"
 
@@ -84,7 +91,9 @@ def _missing_packages(programs: dict[str, str]) -> list[str]:
 
 
 def _enabled_manager() -> str:
-    return next((unit for unit in OTHER_MANAGERS if any(Path("/etc/systemd/system").glob(f"*.wants/{unit}"))), "")
+    return next(
+        (unit for unit in CONFLICTING_SYSTEMD_UNITS if any(Path("/etc/systemd/system").glob(f"*.wants/{unit}"))), ""
+    )
 
 
 def _check(code: str, name: str, words: str, fault: str) -> NodeCheck:

@@ -3,9 +3,9 @@
 The replica with the highest *position* is promoted. Disk writes have no sequence numbers, so a position says only which
 replica has every acknowledged write. It is (generation, start count of the primary, rank), and the rank is:
 
-- `FOLLOWS`: a standby that has been in sync since this start of the primary.
-- `LEADS`: the primary. After its clean stop, also a standby that was in sync until the end.
-- `OUTLASTS`: a standby that received writes after the primary's disk had failed.
+- `RANK_STANDBY`: a standby that has been in sync since this start of the primary.
+- `RANK_PRIMARY`: the primary. After its clean stop, also a standby that was in sync until the end.
+- `RANK_AHEAD_OF_PRIMARY`: a standby that received writes after the primary's disk had failed.
 
 So a previous primary that responds is chosen again, unless it stopped cleanly or has lost its disk.
 """
@@ -17,9 +17,9 @@ from typing import Final
 from quorate.model.base import Value
 from quorate.resources.replicated_disk.content import GenerationIds
 
-Position = tuple[int, int, int]
-FOLLOWS, LEADS, OUTLASTS = range(3)
-INITIAL_POSITION: Final[Position] = (0, 0, FOLLOWS)
+DiskPosition = tuple[int, int, int]
+RANK_STANDBY, RANK_PRIMARY, RANK_AHEAD_OF_PRIMARY = range(3)
+INITIAL_POSITION: Final[DiskPosition] = (0, 0, RANK_STANDBY)
 
 
 class ConnectionOffer(Value, frozen=True, kw_only=True):
@@ -41,11 +41,11 @@ class PairState(Value, frozen=True, kw_only=True):
     """The id of the dataset that the other fields describe. A restore of the cluster database can bring back an old
     one."""
     standby: str = ""
-    position: Position = INITIAL_POSITION
+    position: DiskPosition = INITIAL_POSITION
     """The position that the last primary assigned to `standby`."""
     invitation: ConnectionOffer | None = None
 
-    def position_of(self, address: str, recorded: Position, *, has_diverged: bool) -> Position:
+    def position_of(self, address: str, recorded: DiskPosition, *, has_diverged: bool) -> DiskPosition:
         """Return the position by which the up-to-date DRBD replica at `address` is ranked for promotion.
 
         `recorded` is its position from when it was last primary. `has_diverged` is True if DRBD's bitmap has blocks
@@ -54,9 +54,13 @@ class PairState(Value, frozen=True, kw_only=True):
         """
         if address != self.standby or self.position <= recorded:
             return recorded
-        return (*self.position[:2], OUTLASTS) if has_diverged and self.position[2] == FOLLOWS else self.position
+        return (
+            (*self.position[:2], RANK_AHEAD_OF_PRIMARY)
+            if has_diverged and self.position[2] == RANK_STANDBY
+            else self.position
+        )
 
-    def offer_without_resync(self, addresses: set[str], position: Position) -> ConnectionOffer | None:
+    def offer_without_resync(self, addresses: set[str], position: DiskPosition) -> ConnectionOffer | None:
         """Return the stored connection parameters if both replicas are at `position` (no resync), or else None."""
         found = self.invitation
         if found is None or found.ancestry is not None or {found.source, found.target} != addresses:

@@ -9,23 +9,23 @@ from typing import Final
 from quorate.files.drbd import DrbdStatus
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.resources.replicated_disks import drbd_port
-from quorate.resources.replicated_disk.content import Metadata
-from quorate.resources.replicated_disk.device import Device
-from quorate.resources.replicated_disk.kernel_device import KernelDevice
+from quorate.resources.replicated_disk.content import DrbdMetadata
+from quorate.resources.replicated_disk.device import DrbdDevice
+from quorate.resources.replicated_disk.kernel_device import KernelDrbdDevice
 from quorate.resources.replicated_disk.manifest import Settings
-from quorate.resources.replicated_disk.pair import ConnectionOffer, PairState, Position
+from quorate.resources.replicated_disk.pair import ConnectionOffer, DiskPosition, PairState
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 
-PAIR_KEY: Final = "pair"
+PAIR_STATE_KEY: Final = "pair"
 """The name of the stored value that holds the `PairState`."""
 
 
 class DiskReplica(ReplicatedType):
     """The base class for this node's DRBD replica, with the behavior that primary and standby share."""
 
-    _primary_position: Position | None = None
+    _primary_position: DiskPosition | None = None
     """The position of this replica while it is primary."""
     _is_standalone = False
     """True while the primary may acknowledge writes without its peer."""
@@ -41,10 +41,10 @@ class DiskReplica(ReplicatedType):
     _problem = ""
 
     @cached_property
-    def device(self) -> Device:
+    def device(self) -> DrbdDevice:
         """Return the DRBD device of this node."""
         assert self.own_file is not None
-        return KernelDevice(self.context, lambda: self.read_settings(Settings), self.own_file)
+        return KernelDrbdDevice(self.context, lambda: self.read_settings(Settings), self.own_file)
 
     # ---------------------------------------------------------------- the position
 
@@ -57,7 +57,7 @@ class DiskReplica(ReplicatedType):
         )
         return ReplicaPosition(f"{self._identity:x}", found) if found is not None else None
 
-    async def _own_position(self) -> Position | None:
+    async def _own_position(self) -> DiskPosition | None:
         if self._primary_position is not None:
             await self._status_of_primary()
             return self._primary_position
@@ -69,7 +69,7 @@ class DiskReplica(ReplicatedType):
         if not isinstance(recorded, tuple):
             return None
         if status is not None and status.is_in_sync:
-            found: Metadata | None = Metadata(identity=self._identity, is_up_to_date=True)
+            found: DrbdMetadata | None = DrbdMetadata(identity=self._identity, is_up_to_date=True)
             if self._pair is None or self._pair.invitation is not None or self._pair.standby != self._address:
                 self._pair = await self._read_pair()
         else:
@@ -156,21 +156,21 @@ class DiskReplica(ReplicatedType):
         port = drbd_port(self.context.properties)
         return ConnectionOffer(source=self._address, target=peer.address, port=port, secret=secrets.token_hex(16))
 
-    def _in_sync_offer(self, position: Position) -> ConnectionOffer | None:
+    def _in_sync_offer(self, position: DiskPosition) -> ConnectionOffer | None:
         if self._pair is None or self._peer is None:
             return None
         return self._pair.offer_without_resync({self._address, self._peer.address}, position)
 
     async def _read_pair(self) -> PairState:
-        stored = await self.context.stored_values.read(PAIR_KEY)
+        stored = await self.context.stored_values.read(PAIR_STATE_KEY)
         try:
-            return decode(stored, PairState, PAIR_KEY) if stored is not None else PairState()
+            return decode(stored, PairState, PAIR_STATE_KEY) if stored is not None else PairState()
         except CorruptData as problem:
             raise ResourceFailed(str(problem)) from problem
 
     async def _write_pair(self, pair: PairState) -> None:
         if pair != self._pair:
-            await self.context.stored_values.write(PAIR_KEY, encode(pair))
+            await self.context.stored_values.write(PAIR_STATE_KEY, encode(pair))
             self._pair = pair
 
     @property

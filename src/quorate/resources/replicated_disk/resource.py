@@ -19,9 +19,9 @@ from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.replicated_disk import node_checks
-from quorate.resources.replicated_disk.content import JUST_CREATED, foreign_data_problem
+from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, foreign_data_problem
 from quorate.resources.replicated_disk.manifest import MANIFEST, Settings
-from quorate.resources.replicated_disk.pair import FOLLOWS, INITIAL_POSITION, LEADS, PairState, Position
+from quorate.resources.replicated_disk.pair import INITIAL_POSITION, RANK_PRIMARY, RANK_STANDBY, DiskPosition, PairState
 from quorate.resources.replicated_disk.standby import DiskStandby
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import MembersDoNotFollow, Replica, ReplicaPosition
@@ -64,7 +64,7 @@ class ReplicatedDisk(DiskStandby):
                 raise CannotComeOnlineAnywhere(
                     f"take_over_from is {settings.take_over_from}, but no possible owner has this name; correct it"
                 )
-            if fault := node_checks.take_over_fault(content):
+            if fault := node_checks.existing_data_error(content):
                 raise CannotComeOnlineHere(f"{settings.device} cannot be taken over: {fault}")
             await device.prepare(identity, keeps_data=True)
         else:
@@ -72,7 +72,7 @@ class ReplicatedDisk(DiskStandby):
             is_begun = (
                 found
                 and isinstance(recorded, int)
-                and (found.identity == recorded or found.ancestry.current == JUST_CREATED)
+                and (found.identity == recorded or found.ancestry.current == UUID_JUST_CREATED)
             )
             if (fault := foreign_data_problem(content)) and not is_begun:
                 raise CannotComeOnlineHere(f"{settings.device} cannot be used, because {fault}")
@@ -106,17 +106,17 @@ class ReplicatedDisk(DiskStandby):
             await self._connect_in_sync(position)
         elif device.status() is None:
             await device.up()
-        raised = (promotion.generation, position[1] + 1, LEADS)
+        raised = (promotion.generation, position[1] + 1, RANK_PRIMARY)
         await device.write_state(raised)
         if promotion.copies:  # the standby must be able to take over from this start's first write on
             await self._write_pair(
-                PairState(identity=self._identity, standby=self._connected_to, position=(*raised[:2], FOLLOWS))
+                PairState(identity=self._identity, standby=self._connected_to, position=(*raised[:2], RANK_STANDBY))
             )
         self._allow_standalone(not promotion.copies)
         await device.promote()
         self._primary_position = raised
 
-    async def _connect_in_sync(self, position: Position) -> None:
+    async def _connect_in_sync(self, position: DiskPosition) -> None:
         if (invitation := self._in_sync_offer(position)) is None:
             raise MembersDoNotFollow("the standby needs a resync first")
         for _ in range(round(PEER_CONNECT_TIMEOUT_S / POLL_INTERVAL_S)):
@@ -164,7 +164,9 @@ class ReplicatedDisk(DiskStandby):
             await self._write_pair(replace(self._pair or PairState(), invitation=None))
             return {}
         await self._write_pair(
-            PairState(identity=self._identity, standby=peer.address, position=(*self._primary_position[:2], FOLLOWS))
+            PairState(
+                identity=self._identity, standby=peer.address, position=(*self._primary_position[:2], RANK_STANDBY)
+            )
         )
         return {peer.node: self._primary_position}
 

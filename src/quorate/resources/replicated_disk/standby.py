@@ -7,7 +7,7 @@ from typing import Final
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.text.amounts import format_size
 from quorate.resources.long_steps import report_waiting
-from quorate.resources.replicated_disk.content import Metadata, choose_resync
+from quorate.resources.replicated_disk.content import DrbdMetadata, choose_resync
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import INITIAL_POSITION, ConnectionOffer
 from quorate.resources.replicated_disk.replica import DiskReplica
@@ -103,7 +103,9 @@ class DiskStandby(DiskReplica):
             await device.down()
             settings, content = self.read_settings(Settings), await device.content()
             self._identity = self._pair.identity
-            source = Metadata(ancestry=invitation.ancestry, size_bytes=invitation.size_bytes, identity=self._identity)
+            source = DrbdMetadata(
+                ancestry=invitation.ancestry, size_bytes=invitation.size_bytes, identity=self._identity
+            )
             has_failed, takes_over = await device.read_state() == "failed", bool(settings.take_over_from)
             if (
                 choose_resync(content, settings.device, source, has_failed=has_failed, takes_over=takes_over)

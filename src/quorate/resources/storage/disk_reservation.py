@@ -10,7 +10,7 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context, Missing
 
 ReservationMode = Literal["if_available", "required", "off"]
 
-RESERVATION: Final = PropertyDefinition(
+RESERVATION_PROPERTY: Final = PropertyDefinition(
     name="reservation",
     kind=PropertyKind.STRING,
     choices=("if_available", "required", "off"),
@@ -20,7 +20,7 @@ RESERVATION: Final = PropertyDefinition(
 )
 
 
-async def reserve(context: Context, disk: str, mode: ReservationMode) -> None:
+async def reserve_disk(context: Context, disk: str, mode: ReservationMode) -> None:
     """Take a SCSI-3 reservation on a disk, as `mode` demands. Raise ResourceProblem if it must not be used."""
     if mode == "off":
         return

@@ -27,7 +27,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.resources.packages import install_hint
 from quorate.resources.sandboxed_service import SandboxedService
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts, bind_error
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker, bind_error
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
@@ -46,11 +46,11 @@ DISK_TIMEOUT_S: Final = 30.0
 START_TIMEOUT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
 RESPONSE_TIMEOUT_S: Final = 5.0
-PROGRAM_MISSING: Final = 127
+EXIT_COMMAND_NOT_FOUND: Final = 127
 
-SCRIPT: Final = read_script(__file__, "start-share")
+START_SHARE_SCRIPT: Final = read_script(__file__, "start-share")
 
-DIRECTORY: Final = PropertyDefinition(
+DIRECTORY_PROPERTY: Final = PropertyDefinition(
     name="folder",
     kind=PropertyKind.STRING,
     form=PropertyForm.PLAIN_PATH,
@@ -60,10 +60,10 @@ DIRECTORY: Final = PropertyDefinition(
     example="folder=/srv/data/files",
     words="directory that clients can use; it must be below the mount point of its disk",
 )
-READ_ONLY: Final = PropertyDefinition(
+READ_ONLY_PROPERTY: Final = PropertyDefinition(
     name="read_only", kind=PropertyKind.BOOLEAN, default=False, words="true if clients can only read"
 )
-ADDRESS: Final = PropertyDefinition(
+ADDRESS_PROPERTY: Final = PropertyDefinition(
     name="address",
     kind=PropertyKind.STRING,
     form=PropertyForm.IP_ADDRESS,
@@ -112,7 +112,7 @@ class FileShare(SandboxedService):
         configuration = await self._write_configuration()
         command = self._command(configuration)
         program = Program(
-            arguments=shell_command(SCRIPT, self.preparation or "", self.log_filter, *command),
+            arguments=shell_command(START_SHARE_SCRIPT, self.preparation or "", self.log_filter, *command),
             environment={**await self._environment(), "CONFIGURATION": configuration},
             user="",
             uses_cluster=False,
@@ -123,7 +123,7 @@ class FileShare(SandboxedService):
             result = await self._sandbox.call(program, limit_ms=START_TIMEOUT_MS)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
-        if result.exit_code == PROGRAM_MISSING:
+        if result.exit_code == EXIT_COMMAND_NOT_FOUND:
             missing = f"the program {command[0]} is missing on this node: {install_hint(*self.packages)}"
             raise CannotComeOnlineHere(missing)
         if result.exit_code != 0:
@@ -152,10 +152,10 @@ class FileShare(SandboxedService):
             return False
         if not self._sandbox.running:
             raise ResourceFailed("the server has exited; its messages are in the cluster log")
-        if fault := await self._ports.fault(self._sandbox):
+        if fault := await self._ports.listen_error(self._sandbox):
             raise ResourceFailed(f"the server {fault}")
         problem = await self._send_health_request()
-        if problem and self._can_be_reached():  # the address can be removed at any time
+        if problem and self._has_address():  # the address can be removed at any time
             raise ResourceFailed(f"the server does not respond: {problem}")
         return True
 
@@ -166,10 +166,10 @@ class FileShare(SandboxedService):
         properties = self.context.properties
         return str(properties["address"] or "127.0.0.1"), int(str(properties["port"]))
 
-    def _wanted_ports(self) -> ServerPorts:
+    def _wanted_ports(self) -> PortChecker:
         host, port = self._endpoint
         hosts = (host,) if self.context.properties["address"] else (ALL_IPV4, ALL_IPV6)
-        return ServerPorts(hosts, port, dual_stack=self.is_dual_stack)
+        return PortChecker(hosts, port, dual_stack=self.is_dual_stack)
 
     def _require_usable_address(self) -> None:
         host, port = self._endpoint
@@ -185,7 +185,7 @@ class FileShare(SandboxedService):
             case code:
                 raise CannotComeOnlineHere(f"the server cannot use {host} port {port}: {os.strerror(code)}")
 
-    def _can_be_reached(self) -> bool:
+    def _has_address(self) -> bool:
         host, port = self._endpoint
         with socket.socket(_family(host), socket.SOCK_DGRAM) as sock:
             try:
@@ -196,7 +196,7 @@ class FileShare(SandboxedService):
 
     async def _send_health_request(self) -> str:
         """Send the health check request. Return why there was no response, or ""."""
-        if not self._can_be_reached():
+        if not self._has_address():
             return ""
         try:
             async with asyncio.timeout(RESPONSE_TIMEOUT_S):
@@ -221,12 +221,12 @@ class FileShare(SandboxedService):
         directory = str(self.context.properties["folder"])
         try:
             return await DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S).run(
-                lambda: self._write_beside(Path(directory))
+                lambda: self._write_configuration_blocking(Path(directory))
             )
         except (OSError, DiskNotResponding) as problem:
             raise ResourceFailed(f"the configuration of the server cannot be written: {problem}") from problem
 
-    def _write_beside(self, directory: Path) -> str:
+    def _write_configuration_blocking(self, directory: Path) -> str:
         # Only on a new disk: if data are missing, clients must not see an empty directory instead.
         if _is_empty_disk(directory.parent):
             directory.mkdir(exist_ok=True)

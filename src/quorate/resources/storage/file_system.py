@@ -25,8 +25,8 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.replicated_disks import is_replicated_device
 from quorate.model.resources.resource_type import Manifest, ResourceClass
-from quorate.resources.shared_properties import DISK_TIMEOUT, ms_property
-from quorate.resources.storage.disk_reservation import RESERVATION, ReservationMode, reserve
+from quorate.resources.shared_properties import DISK_TIMEOUT_PROPERTY, ms_property
+from quorate.resources.storage.disk_reservation import RESERVATION_PROPERTY, ReservationMode, reserve_disk
 from quorate.runtime.overriding import override
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, MissingForNow, ResourceFailed, ResourceType
@@ -88,8 +88,8 @@ MANIFEST: Final = Manifest(
             default=5_000,
             maximum=600_000,
         ),
-        RESERVATION,
-        DISK_TIMEOUT,
+        RESERVATION_PROPERTY,
+        DISK_TIMEOUT_PROPERTY,
     ),
 )
 
@@ -106,7 +106,7 @@ class Settings(msgspec.Struct, frozen=True):
     disk_timeout_ms: int
 
 
-NETWORK_KINDS: Final = ("nfs", "cifs", "sshfs")
+NETWORK_FILE_SYSTEM_TYPES: Final = ("nfs", "cifs", "sshfs")
 
 
 class FileSystem(ResourceType):
@@ -141,8 +141,8 @@ class FileSystem(ResourceType):
         await self.terminate()
         settings = self.read_settings(Settings)
         on_server = is_network_source(settings.device)
-        if on_server != (settings.file_system in NETWORK_KINDS):
-            kinds = ", ".join(NETWORK_KINDS) if on_server else "ext4, xfs or btrfs"
+        if on_server != (settings.file_system in NETWORK_FILE_SYSTEM_TYPES):
+            kinds = ", ".join(NETWORK_FILE_SYSTEM_TYPES) if on_server else "ext4, xfs or btrfs"
             raise CannotComeOnlineAnywhere(
                 f"{settings.device} cannot have a file system of the kind {settings.file_system}; set file_system to "
                 f"one of these: {kinds}"
@@ -156,7 +156,7 @@ class FileSystem(ResourceType):
             self._device = await self.context.mounts.find(settings.device)
             await self.context.mounts.claim(() if on_server else (self._device,))
             if not on_server:
-                await reserve(self.context, self._device, settings.reservation)
+                await reserve_disk(self.context, self._device, settings.reservation)
             await self.context.mounts.mount(
                 self._device, settings.mount_point, settings.file_system, settings.options, password
             )

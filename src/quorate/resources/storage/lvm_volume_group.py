@@ -19,7 +19,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest, ResourceClass
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
-from quorate.resources.storage.disk_reservation import RESERVATION, ReservationMode, reserve
+from quorate.resources.storage.disk_reservation import RESERVATION_PROPERTY, ReservationMode, reserve_disk
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, HoldRefused, Program
@@ -32,15 +32,15 @@ from quorate.sdk.resource_type import (
     ResourceType,
 )
 
-CALL_TIMEOUT_MS: Final = 60_000
-PROGRAM_MISSING: Final = 127
+LVM_TIMEOUT_MS: Final = 60_000
+EXIT_COMMAND_NOT_FOUND: Final = 127
 
-PASSIVE_LAYOUTS: Final = frozenset({"linear", "striped"})
+SUPPORTED_LV_LAYOUTS: Final = frozenset({"linear", "striped"})
 """The LV layouts that write only when a program does. Others also write on their own, for example to sync mirrors.
 
 Logical volumes stay active when a lease expires, so only these layouts may be activated."""
 
-REPORT: Final = (
+FULLREPORT_ARGUMENTS: Final = (
     *("fullreport", "--foreign", "--reportformat", "json"),
     *("--configreport", "vg", "-o", "vg_systemid,vg_tags,vg_autoactivation"),
     *("--configreport", "pv", "-o", "pv_name"),
@@ -73,11 +73,11 @@ MANIFEST: Final = Manifest(
             default="",
             words="system ID of a machine outside of the cluster, if the cluster may take the volume group from it",
         ),
-        RESERVATION,
+        RESERVATION_PROPERTY,
     ),
 )
-LVM: Final = read_script(__file__, "lvm")
-QUIET_LVM: Final = read_script(__file__, "quiet-lvm")
+LVM_SCRIPT: Final = read_script(__file__, "lvm")
+QUIET_LVM_SCRIPT: Final = read_script(__file__, "quiet-lvm")
 
 
 class Settings(msgspec.Struct, frozen=True):
@@ -123,9 +123,9 @@ class _Report(msgspec.Struct, frozen=True):
         return [volume.lv_name for volume in self.lv if volume.lv_active == "active"]
 
     @property
-    def passive(self) -> list[str]:
+    def supported(self) -> list[str]:
         """The names of the logical volumes that this type activates."""
-        return [volume.lv_name for volume in self.lv if volume.lv_layout in PASSIVE_LAYOUTS]
+        return [volume.lv_name for volume in self.lv if volume.lv_layout in SUPPORTED_LV_LAYOUTS]
 
 
 class _FullReport(msgspec.Struct, frozen=True):
@@ -158,7 +158,7 @@ class LvmVolumeGroup(ResourceType):
         await self._claim(report)
         self._group, self._disks = name, tuple(disk.pv_name for disk in report.pv)
         for disk in self._disks:
-            await reserve(self.context, disk, settings.reservation)
+            await reserve_disk(self.context, disk, settings.reservation)
         if report.system_id != self._own_id:
             # If another node has replaced the system ID in the meantime, LVM rejects this command.
             await self._change("vgchange", "--yes", "--systemid", self._own_id, name, previous_id=report.system_id)
@@ -168,9 +168,9 @@ class LvmVolumeGroup(ResourceType):
             await self._change("vgchange", "--addtag", tag, name)
         if report.active:  # another node may have changed the volumes since they were activated here
             await self._change("vgchange", "--activate", "n", name)
-        if report.passive:
-            await self._change("lvchange", "--activate", "y", *(f"{name}/{volume}" for volume in report.passive))
-        if others := {volume.lv_name for volume in report.lv} - set(report.passive):
+        if report.supported:
+            await self._change("lvchange", "--activate", "y", *(f"{name}/{volume}" for volume in report.supported))
+        if others := {volume.lv_name for volume in report.lv} - set(report.supported):
             words = ", ".join(sorted(others))
             self.context.log(f"only linear and striped logical volumes are activated, but not {words}", level="warning")
 
@@ -235,13 +235,13 @@ class LvmVolumeGroup(ResourceType):
         report = await self._read(self._group)
         if report.system_id != self._own_id:
             raise ResourceFailed(f"volume group {self._group} now belongs to {report.system_id or 'no machine'}")
-        if inactive := set(report.passive) - set(report.active):
+        if inactive := set(report.supported) - set(report.active):
             raise ResourceFailed(f"these logical volumes are not active: {', '.join(sorted(inactive))}")
         return True
 
     async def _read(self, group: str) -> _Report:
-        result = await self._call(*REPORT, group)
-        if result.exit_code == PROGRAM_MISSING:
+        result = await self._call(*FULLREPORT_ARGUMENTS, group)
+        if result.exit_code == EXIT_COMMAND_NOT_FOUND:
             raise CannotComeOnlineHere(f"the program lvm is missing on this node: {install_hint('lvm2')}")
         if result.exit_code:
             raise MissingForNow(
@@ -260,6 +260,8 @@ class LvmVolumeGroup(ResourceType):
     async def _call(self, *arguments: str, with_errors: bool = False) -> CallEnd:
         """Run LVM in a temporary sandbox, which is killed if the lease expires."""
         program = Program(
-            arguments=shell_command(LVM if with_errors else QUIET_LVM, *arguments), user="", uses_cluster=False
+            arguments=shell_command(LVM_SCRIPT if with_errors else QUIET_LVM_SCRIPT, *arguments),
+            user="",
+            uses_cluster=False,
         )
-        return await run_one_shot(self.context, program, CALL_TIMEOUT_MS)
+        return await run_one_shot(self.context, program, LVM_TIMEOUT_MS)

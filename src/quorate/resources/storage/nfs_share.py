@@ -20,7 +20,7 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import number_property, port_property
-from quorate.resources.storage.file_share import ADDRESS, DIRECTORY, READ_ONLY, FileShare
+from quorate.resources.storage.file_share import ADDRESS_PROPERTY, DIRECTORY_PROPERTY, READ_ONLY_PROPERTY, FileShare
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
@@ -28,7 +28,7 @@ _NULL_CALL: Final = struct.pack(">10I", 1, 0, 2, 100_003, 4, 0, 0, 0, 0, 0)
 """The NULL RPC: procedure 0 of program 100003 (NFS), version 4 (RFC 5531, RFC 7530)."""
 _LAST_FRAGMENT: Final = 0x8000_0000
 
-SQUASH: Final = {"root": "root_squash", "all": "all_squash", "none": "no_root_squash"}
+SQUASH_OPTIONS: Final = {"root": "root_squash", "all": "all_squash", "none": "no_root_squash"}
 
 MANIFEST: Final = Manifest(
     name="nfs_share",
@@ -39,7 +39,7 @@ MANIFEST: Final = Manifest(
     watches_itself=True,
     timeouts=Timeouts(is_alive_poll_interval_ms=10_000),
     properties=(
-        DIRECTORY,
+        DIRECTORY_PROPERTY,
         PropertyDefinition(
             name="clients",
             kind=PropertyKind.STRINGS,
@@ -48,11 +48,11 @@ MANIFEST: Final = Manifest(
             example="clients=192.0.2.0/24",
             words="addresses and networks of the clients",
         ),
-        READ_ONLY,
+        READ_ONLY_PROPERTY,
         PropertyDefinition(
             name="squash",
             kind=PropertyKind.STRING,
-            choices=tuple(SQUASH),
+            choices=tuple(SQUASH_OPTIONS),
             default="root",
             words="users of the clients that have only the rights of `nobody`: root, all or none",
         ),
@@ -71,7 +71,7 @@ MANIFEST: Final = Manifest(
             minimum=3,
             maximum=180,
         ),
-        ADDRESS,
+        ADDRESS_PROPERTY,
         port_property(2049),
     ),
 )
@@ -80,7 +80,7 @@ MANIFEST: Final = Manifest(
 class Settings(msgspec.Struct, frozen=True):
     """The private properties of an NFS Share, as typed values."""
 
-    folder: str
+    directory: str
     clients: list[str]
     read_only: bool
     squash: str
@@ -120,10 +120,10 @@ NFSv4 {{
   Only_Numeric_Owners = true;
 }}
 EXPORT {{
-  Export_Id = 1; Path = "{settings.folder}"; Pseudo = "{settings.folder}";
+  Export_Id = 1; Path = "{settings.directory}"; Pseudo = "{settings.directory}";
   SecType = sys; Protocols = 4; Access_Type = None; PrivilegedPort = {str(settings.privileged_ports).lower()};
   CLIENT {{
-    Protocols = 4; Clients = {", ".join(settings.clients)}; Access_Type = {access}; Squash = {SQUASH[settings.squash]};
+    Protocols = 4; Clients = {", ".join(settings.clients)}; Access_Type = {access}; Squash = {SQUASH_OPTIONS[settings.squash]};
   }}
   FSAL {{ Name = VFS; }}
 }}

@@ -16,13 +16,13 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import port_property
-from quorate.resources.storage.file_share import ADDRESS, DIRECTORY, READ_ONLY, FileShare
+from quorate.resources.storage.file_share import ADDRESS_PROPERTY, DIRECTORY_PROPERTY, READ_ONLY_PROPERTY, FileShare
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
 
 _USER: Final = re.compile(r"([A-Za-z_][A-Za-z0-9_.-]*)=([^\r\n]+)")
-ADD_USERS: Final = read_script(__file__, "add-samba-users")
+ADD_USERS_SCRIPT: Final = read_script(__file__, "add-samba-users")
 
 _HEADER: Final = struct.pack("<4sHHIHHIIQIIQ16s", b"\xfeSMB", 64, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, bytes(16))
 _NEGOTIATION: Final = _HEADER + struct.pack("<HHHHI16sQHH", 36, 2, 1, 0, 0, bytes(16), 0, 0x0202, 0x0210)
@@ -38,7 +38,7 @@ MANIFEST: Final = Manifest(
     timeouts=Timeouts(is_alive_poll_interval_ms=10_000),
     one_of=(("users", "guests"),),
     properties=(
-        DIRECTORY,
+        DIRECTORY_PROPERTY,
         PropertyDefinition(
             name="share_name",
             reference_alias="ShareName",
@@ -68,7 +68,7 @@ MANIFEST: Final = Manifest(
             default=[],
             words="addresses and networks of the clients; empty: all",
         ),
-        READ_ONLY,
+        READ_ONLY_PROPERTY,
         PropertyDefinition(
             name="owner",
             kind=PropertyKind.STRING,
@@ -76,7 +76,7 @@ MANIFEST: Final = Manifest(
             default="",
             words="user with whose rights all clients use the files; empty: the user that has connected",
         ),
-        ADDRESS,
+        ADDRESS_PROPERTY,
         port_property(445),
     ),
 )
@@ -85,7 +85,7 @@ MANIFEST: Final = Manifest(
 class Settings(msgspec.Struct, frozen=True):
     """The private properties of a Samba Share, as typed values."""
 
-    folder: str
+    directory: str
     share_name: str
     guests: bool
     clients: list[str]
@@ -101,7 +101,7 @@ class SambaShare(FileShare):
     manifest: ClassVar[Manifest] = MANIFEST
     packages: ClassVar[tuple[str, ...]] = ("samba",)
     log_filter = "/^Copyright|^smbd version/d; p"
-    preparation: ClassVar[ShellScript | None] = ADD_USERS
+    preparation: ClassVar[ShellScript | None] = ADD_USERS_SCRIPT
     health_request = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION
 
     @override
@@ -145,7 +145,7 @@ class SambaShare(FileShare):
             lines.append(f"hosts allow = {' '.join(settings.clients)} {settings.address}")
         lines += [
             f"[{settings.share_name}]",
-            f"path = {settings.folder}",
+            f"path = {settings.directory}",
             f"read only = {'yes' if settings.read_only else 'no'}",
             f"guest ok = {'yes' if settings.guests else 'no'}",
         ]

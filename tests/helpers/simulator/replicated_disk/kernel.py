@@ -13,8 +13,8 @@ from typing import Any
 
 from quorate.files.drbd import DrbdStatus
 from quorate.model.base import replace
-from quorate.resources.replicated_disk.content import JUST_CREATED, DiskContent, GenerationIds, Metadata
-from quorate.resources.replicated_disk.device import Device, LocalState
+from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, DiskContent, DrbdMetadata, GenerationIds
+from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from simulator.replicated_disk.broken import Broken
@@ -35,7 +35,7 @@ class Disk:
     """What survives a power loss."""
 
     blocks: set[int] = field(default_factory=set)
-    metadata: Metadata | None = None
+    metadata: DrbdMetadata | None = None
     noted: set[int] = field(default_factory=set)
     """The blocks that DRBD knows to differ from those of the peer."""
     has_crashed_as_primary: bool = False
@@ -69,12 +69,12 @@ class Write:
     has_program: bool = True
 
 
-class FakeDevice(Device):
+class FakeDevice(DrbdDevice):
     """The kernel of one node. `acknowledged` is called when a program hears that its write has succeeded."""
 
     def __init__(self, broken: Broken | None, acknowledged: Callable[[int], None]) -> None:
         self.disk = Disk()
-        self.note: LocalState = "new"
+        self.note: PersistedReplicaState = "new"
         self.peer, self.secret = self, ""
         self._broken, self._acknowledged = broken, acknowledged
         self._reset()
@@ -161,7 +161,7 @@ class FakeDevice(Device):
             source = target.peer
             source.disk.noted |= target.disk.noted | (source.disk.blocks | target.disk.blocks if is_full else set())
             uuid, old = next(_UUIDS), source.disk.ancestry
-            source.disk.change(ancestry=replace(old, base=uuid, former=(old.base, *old.former)[:2]))
+            source.disk.change(ancestry=replace(old, base=uuid, history=(old.base, *old.history)[:2]))
             target.disk.change(ancestry=replace(target.disk.ancestry, current=uuid, base=0), is_up_to_date=False)
             target.disk.noted = source.disk.noted.copy()
             source.connection, source.peer_disk, target.connection = "SyncSource", "Inconsistent", "SyncTarget"
@@ -174,11 +174,11 @@ class FakeDevice(Device):
             return False, max(newer, key=lambda one: one.is_primary).peer if newer else None
         for one, other in both:
             own = one.disk.ancestry
-            if own.current == JUST_CREATED:  # rules 20 and 30 of `drbd_uuid_compare`
+            if own.current == UUID_JUST_CREATED:  # rules 20 and 30 of `drbd_uuid_compare`
                 return True, one
             if other.disk.ancestry.has(own.current):
                 return own.current != other.disk.ancestry.base, one
-        common = {self.disk.ancestry.base, *self.disk.ancestry.former} - {0}
+        common = {self.disk.ancestry.base, *self.disk.ancestry.history} - {0}
         losers = [one for one, other in both if one.gives_up and not other.gives_up]
         return (False, losers[0]) if losers and any(map(self.peer.disk.ancestry.has, common)) else None
 
@@ -194,7 +194,7 @@ class FakeDevice(Device):
             target.noted = source.noted.copy()
             return
         source.change(
-            ancestry=replace(source.ancestry, base=0, former=(source.ancestry.base, *source.ancestry.former)[:2])
+            ancestry=replace(source.ancestry, base=0, history=(source.ancestry.base, *source.ancestry.history)[:2])
         )
         target.change(ancestry=source.ancestry, is_up_to_date=True)
         source.has_crashed_as_primary = target.has_crashed_as_primary = False
@@ -288,7 +288,7 @@ class FakeDevice(Device):
         )
 
     @override
-    async def metadata(self) -> Metadata | None:
+    async def metadata(self) -> DrbdMetadata | None:
         await self._use_disk()
         return self.disk.metadata
 
@@ -297,17 +297,17 @@ class FakeDevice(Device):
         await self._use_disk()
         assert not self.is_up
         if not keeps_data:
-            self.disk.metadata, self.disk.noted, self.disk.has_crashed_as_primary = Metadata(), set(), False
+            self.disk.metadata, self.disk.noted, self.disk.has_crashed_as_primary = DrbdMetadata(), set(), False
             await self._use_disk()
         self.disk.change(identity=identity)
 
     @override
-    async def read_state(self) -> LocalState:
+    async def read_state(self) -> PersistedReplicaState:
         await Turn()
         return self.note
 
     @override
-    async def write_state(self, state: LocalState) -> None:
+    async def write_state(self, state: PersistedReplicaState) -> None:
         await Turn()
         is_failure = state == "failed" and self.is_up
         if not (is_failure and self._broken is Broken.FAILURE_FORGOTTEN):
@@ -353,7 +353,7 @@ class FakeDevice(Device):
     async def promote(self, *, is_first: bool = False) -> None:
         await Turn()
         if is_first:
-            self.disk.change(ancestry=GenerationIds(current=next(_UUIDS), base=JUST_CREATED), is_up_to_date=True)
+            self.disk.change(ancestry=GenerationIds(current=next(_UUIDS), base=UUID_JUST_CREATED), is_up_to_date=True)
         is_allowed = not (self.has_link and self.peer.is_primary) if self.is_connected else self.is_alone
         if not (is_allowed and self.has_disk and self.disk.metadata is not None and self.disk.metadata.is_up_to_date):
             raise ResourceFailed("DRBD refuses to become primary")

@@ -175,19 +175,19 @@ def check_type(
     from quorate.model.problems import Refused, error, quote_name
     from quorate.model.resources.resource_type import resolve_properties
     from quorate.resources import UnknownType, built_in_name, find_type
-    from quorate.resources.loading.custom_types import TypeUnusable, load_from, type_file
+    from quorate.resources.loading.custom_types import TypeLoadError, find_type_file, load_type_from
     from quorate.schema.resource_types import TypeCheck, TypeCheckResult
     from quorate.sdk.testing import BLOCK_LIMIT_S, Blocked, end_if_blocked, run_checks
 
     is_file = "/" in name or name.endswith(".py")
-    file = Path(name).absolute() if is_file else type_file(name)
+    file = Path(name).absolute() if is_file else find_type_file(name)
     try:
         with end_if_blocked(BLOCK_LIMIT_S):
-            kind = load_from(file) if is_file and file else find_type(name)
+            kind = load_type_from(file) if is_file and file else find_type(name)
     except Blocked:
         reason = f"its code does not end within {BLOCK_LIMIT_S:g} s when it is loaded"
         raise Refused([error("type_file_unusable", file=quote_name(name), reason=reason)]) from None
-    except (TypeUnusable, UnknownType) as problem:
+    except (TypeLoadError, UnknownType) as problem:
         if is_file:
             raise Refused([error("type_file_unusable", file=quote_name(name), reason=str(problem))]) from problem
         raise Refused([error("type_unusable", type=quote_name(name), reason=str(problem))]) from problem

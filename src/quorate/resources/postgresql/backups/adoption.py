@@ -12,9 +12,14 @@ from quorate.files.mounts import mount_of
 from quorate.files.paths import fsync_directory, locate_file, read_head
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import AdoptableData
-from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.config.binaries import BinariesNotFound, find_bindir
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.server.directories import DISK_TIMEOUT_S, INCOMPLETE_SUFFIX, Directories, data_version
+from quorate.resources.postgresql.server.directories import (
+    DISK_TIMEOUT_S,
+    INCOMPLETE_MARKER_SUFFIX,
+    DirectoryManager,
+    data_version,
+)
 from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
 from quorate.resources.server_processes import ServerKey, find_server
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
@@ -25,11 +30,11 @@ from quorate.sdk.resource_type import ResourceFailed
 T = TypeVar("T")
 
 ORIGIN_FILE: Final = "quorate.adopted"
-"""The file in the data directory that holds its `Origin`. Base backups and pgBackRest backups include it."""
-WRITE_ORIGIN: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN_FILE, STANDBY_MARK=STANDBY_MARKER)
+"""The file in the data directory that holds its `DataOrigin`. Base backups and pgBackRest backups include it."""
+WRITE_ORIGIN_SCRIPT: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN_FILE, STANDBY_MARK=STANDBY_MARKER)
 
 
-class Origin(Value, frozen=True, kw_only=True):
+class DataOrigin(Value, frozen=True, kw_only=True):
     """Identifies the restore or `replica adopt` command that a PostgreSQL data directory descends from."""
 
     number: int = 0
@@ -41,7 +46,7 @@ class Origin(Value, frozen=True, kw_only=True):
 class DataAdopter:
     """Inspects and activates a data directory that the administrator supplies. Methods raise ResourceProblem."""
 
-    def __init__(self, directories: Directories, server: Server) -> None:
+    def __init__(self, directories: DirectoryManager, server: Server) -> None:
         self._directories, self._server = directories, server
         self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=True)
 
@@ -49,19 +54,19 @@ class DataAdopter:
         """Run blocking disk I/O in a thread, and return its result."""
         try:
             return await self._disk.run(work)
-        except NoBinaries as problem:
+        except BinariesNotFound as problem:
             raise ResourceFailed(str(problem)) from problem
         except (OSError, DiskNotResponding) as problem:
             raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
 
-    async def origin(self, directory: str) -> Origin:
+    async def origin(self, directory: str) -> DataOrigin:
         """Read which restore or adoption a data directory descends from. Return an empty record if none."""
 
-        def work() -> Origin:
+        def work() -> DataOrigin:
             try:
-                return decode(read_head(f"{directory}/{ORIGIN_FILE}", 4096), Origin, ORIGIN_FILE)
+                return decode(read_head(f"{directory}/{ORIGIN_FILE}", 4096), DataOrigin, ORIGIN_FILE)
             except (FileNotFoundError, CorruptData):
-                return Origin()
+                return DataOrigin()
 
         return await self.run_io(work)
 
@@ -78,7 +83,7 @@ class DataAdopter:
             there = replace(settings, data_folder=str(named))
             if not (version := data_version(there)) or not (named / "global/pg_control").exists():
                 raise ResourceFailed(f"{named} has no database")
-            if Path(f"{named}{INCOMPLETE_SUFFIX}").exists():
+            if Path(f"{named}{INCOMPLETE_MARKER_SUFFIX}").exists():
                 raise ResourceFailed(f"the copy in {named} is not complete")
             if (named / "recovery.signal").exists() or (named / "backup_label").exists():
                 raise ResourceFailed(
@@ -109,8 +114,8 @@ class DataAdopter:
             return current.used_timeline
         await self.inspect(settings, directory)
         used = max(adoption.generation, (await self.origin(directory)).used_timeline)
-        origin = Origin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
-        result = await self._server.run(*shell_command(WRITE_ORIGIN, directory, encode(origin).decode()))
+        origin = DataOrigin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
+        result = await self._server.run(*shell_command(WRITE_ORIGIN_SCRIPT, directory, encode(origin).decode()))
         await self._server.kill()
         if result.exit_code != 0:
             raise ResourceFailed(f"the user {settings.user} cannot write to {directory}: {result.text}")
@@ -118,7 +123,7 @@ class DataAdopter:
             await self.run_io(lambda: _swap(data, Path(directory).name, adoption.number))
         return used
 
-    async def is_discarded(self, settings: Settings, given_up: Collection[str]) -> bool:
+    async def has_discarded_database(self, settings: Settings, given_up: Collection[str]) -> bool:
         """Return True if the data directory's system identifier is in `given_up`. Needs no PostgreSQL binaries."""
         return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_folder)) in given_up
 
@@ -150,7 +155,11 @@ def _swap(data: str, new_name: str, number: int) -> None:
         names, kept = {one.name for one in Path(data).parent.iterdir()}, f"{place.name}.replaced-{number}"
         while place.name in names and kept in names:
             kept += "x"
-        steps = ((place.name, kept), (place.name + INCOMPLETE_SUFFIX, kept + INCOMPLETE_SUFFIX), (new_name, place.name))
+        steps = (
+            (place.name, kept),
+            (place.name + INCOMPLETE_MARKER_SUFFIX, kept + INCOMPLETE_MARKER_SUFFIX),
+            (new_name, place.name),
+        )
         for old, new in steps:
             if old in names:
                 os.rename(old, new, src_dir_fd=place.directory, dst_dir_fd=place.directory)

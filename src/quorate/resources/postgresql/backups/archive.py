@@ -8,13 +8,13 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.backups.catalog import (
     Backup,
-    Database,
+    StanzaDatabase,
     TimelineHistory,
     parse_history,
     segment_start_lsn,
 )
 from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.replication.history import earlier_history, history_file_name
+from quorate.resources.postgresql.replication.history import derive_history_file, history_file_name
 from quorate.resources.postgresql.server.session import Row
 from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
@@ -24,8 +24,8 @@ SELECT system_identifier, timeline, pg_current_wal_flush_lsn() - '0/0',
 pg_size_bytes(current_setting('wal_segment_size')), pg_read_file('pg_wal/' || timeline || '.history', 0, 1000000, true),
 (SELECT string_agg(left(name, 24), ' ') FROM pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}.ready')
 FROM own, pg_control_system()"""
-PUSH_SCRIPT: Final = read_script(__file__, "push-copy")
-SEGMENT_GONE: Final = 200
+ARCHIVE_PUSH_SCRIPT: Final = read_script(__file__, "push-copy")
+EXIT_SEGMENT_MISSING: Final = 200
 
 
 class WalState(LocalValue, kw_only=True):
@@ -53,7 +53,7 @@ def parse_wal_state(row: Row) -> WalState:
     )
 
 
-async def foreign_timeline(repository: Repository, database: Database, wal: WalState) -> int:
+async def find_diverged_timeline(repository: Repository, database: StanzaDatabase, wal: WalState) -> int:
     """Return the highest timeline that a diverged copy of this database has archived, or 0 if none is found."""
     timelines, own = await repository.timelines(database), wal.history
     if (newest := max(timelines, default=0)) > own.timeline:
@@ -65,7 +65,7 @@ async def foreign_timeline(repository: Repository, database: Database, wal: WalS
     return 0
 
 
-async def shared_timeline(repository: Repository, database: Database, wal: WalState, after: int) -> int:
+async def find_common_timeline(repository: Repository, database: StanzaDatabase, wal: WalState, after: int) -> int:
     """Return the highest timeline above `after` in both the WAL archive and the primary's history, or 0 if none."""
     own = wal.history
     for timeline in sorted(await repository.timelines(database) & {own.timeline, *own.ancestors}, reverse=True):
@@ -74,19 +74,21 @@ async def shared_timeline(repository: Repository, database: Database, wal: WalSt
     return 0
 
 
-async def _has_same_branch(repository: Repository, database: Database, own: TimelineHistory, timeline: int) -> bool:
-    return (await repository.history(database, timeline)).begin(timeline) in {0, own.begin(timeline)}
+async def _has_same_branch(
+    repository: Repository, database: StanzaDatabase, own: TimelineHistory, timeline: int
+) -> bool:
+    return (await repository.history(database, timeline)).start_lsn(timeline) in {0, own.start_lsn(timeline)}
 
 
-async def add_history_files(repository: Repository, database: Database, wal: WalState, first: int) -> None:
+async def add_history_files(repository: Repository, database: StanzaDatabase, wal: WalState, first: int) -> None:
     """Archive the missing timeline history files from `first` on. PostgreSQL archives each of them only once."""
     archived = await repository.list_archive(database)
     for timeline in range(max(first, 2), wal.history.timeline + 1):
         if history_file_name(timeline) not in archived:
-            await repository.put(history_file_name(timeline), earlier_history(wal.history_text, timeline))
+            await repository.put(history_file_name(timeline), derive_history_file(wal.history_text, timeline))
 
 
-async def fill_gaps(repository: Repository, wal: WalState, backup: Backup) -> list[str]:
+async def archive_missing_segments(repository: Repository, wal: WalState, backup: Backup) -> list[str]:
     """Archive the WAL segments that are missing since a backup. Return those that this node no longer has."""
     lost = list[str]()
     needed = (
@@ -98,8 +100,8 @@ async def fill_gaps(repository: Repository, wal: WalState, backup: Backup) -> li
         }
         for name in sorted({*names} - archived):
             arguments = (repository.settings.data_folder, name, str(segment_start_lsn(name, wal.segment_bytes)))
-            result = await repository.shell(PUSH_SCRIPT, repository.wrapper, *arguments)
-            if result.exit_code not in {0, SEGMENT_GONE}:
+            result = await repository.shell(ARCHIVE_PUSH_SCRIPT, repository.wrapper, *arguments)
+            if result.exit_code not in {0, EXIT_SEGMENT_MISSING}:
                 raise ResourceFailed(f"{name} cannot be archived: {result.text}")
-            lost += [name] * (result.exit_code == SEGMENT_GONE)
+            lost += [name] * (result.exit_code == EXIT_SEGMENT_MISSING)
     return lost

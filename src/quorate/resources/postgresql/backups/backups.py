@@ -15,19 +15,19 @@ import msgspec
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
-from quorate.resources.job_schedule import last_time_s
+from quorate.resources.job_schedule import last_scheduled_time_s
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.backups.adoption import DataAdopter
-from quorate.resources.postgresql.backups.jobs import Jobs, cancel
-from quorate.resources.postgresql.backups.maintenance import RepositoryMaintainer, now_s
+from quorate.resources.postgresql.backups.jobs import JobRunner, cancel_tasks
+from quorate.resources.postgresql.backups.maintenance import RepositoryMaintainer, wall_clock_s
 from quorate.resources.postgresql.backups.option_checks import check_schedules
-from quorate.resources.postgresql.backups.record import BackupRecord, StoredRecord
+from quorate.resources.postgresql.backups.record import BackupRecord, BackupRecordStore
 from quorate.resources.postgresql.backups.recovery import format_time
 from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.backups.restores import Restores
-from quorate.resources.postgresql.backups.standby_check import StandbyCheck
+from quorate.resources.postgresql.backups.restores import RestoreRunner
+from quorate.resources.postgresql.backups.standby_check import StandbyRepositoryChecker
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.positions import PrimaryState
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.session import QueryFailed, Row
@@ -38,13 +38,13 @@ from quorate.sdk.resource_type import Context, Json, ResourceFailed, ResourcePro
 MIN_BACKOFF_S: Final = 5.0
 MAX_BACKOFF_S: Final = 1800.0
 """The backoff after a failure doubles up to this value."""
-OVERDUE_S: Final = 24 * 3600.0
+BACKUP_OVERDUE_AFTER_S: Final = 24 * 3600.0
 MAX_ARCHIVE_DELAY_S: Final = 300
-CHECK_INTERVAL_S: Final = 10.0
+REPOSITORY_CHECK_INTERVAL_S: Final = 10.0
 """The check interval on a replica that does not write to the repository."""
-VERIFY_RETRY_S: Final = 6 * 3600.0
-BACKUP_SESSION: Final = "application_name=quorate-backups"
-NEEDS_RESTART: Final = (
+VERIFY_RETRY_DELAY_S: Final = 6 * 3600.0
+BACKUP_SESSION_CONNINFO: Final = "application_name=quorate-backups"
+RESTART_REQUIRED_MESSAGE: Final = (
     "there is no archive and no backup until the primary restarts; run `quorate replica restart GROUP`"
 )
 ARCHIVER_QUERY: Final = f"""SELECT current_setting('archive_mode') <> 'off', count(name),
@@ -56,27 +56,31 @@ GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are o
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
     """Return True if no verification has succeeded since the last scheduled time, and none was tried recently."""
-    if not schedule or (due_s := last_time_s(schedule, wall_s)) <= record.verified_s:
+    if not schedule or (due_s := last_scheduled_time_s(schedule, wall_s)) <= record.verified_s:
         return False
     tried_s = max(record.verify_began_s, record.verify_failed_s)
-    return due_s > tried_s or wall_s >= tried_s + VERIFY_RETRY_S
+    return due_s > tried_s or wall_s >= tried_s + VERIFY_RETRY_DELAY_S
 
 
-class Backups:
+class BackupManager:
     """Manages the backups of one PostgreSQL replica. `settings` returns the resource's current properties."""
 
     def __init__(
-        self, context: Context, directories: Directories, server: Server, settings: Callable[[], Settings]
+        self, context: Context, directories: DirectoryManager, server: Server, settings: Callable[[], Settings]
     ) -> None:
-        self.other_data = DataAdopter(directories, server)
+        self.adopter = DataAdopter(directories, server)
         self._context, self._server, self._settings = context, server, settings
         self._repository = Repository(context, directories, settings())
-        self._restores = Restores(self._repository, directories.for_tasks(), self.other_data)
+        self._restores = RestoreRunner(self._repository, directories.for_background_tasks(), self.adopter)
         self._maintainer: RepositoryMaintainer | None = None
         """None unless this replica is a primary with backups."""
         self._work: asyncio.Task[None] | None = None
         self._failure, self._pause_s, self._due_s = "", MIN_BACKOFF_S, 0.0
-        self._record, self._jobs, self._check = StoredRecord(context), Jobs(), StandbyCheck(self._repository)
+        self._record, self._jobs, self._check = (
+            BackupRecordStore(context),
+            JobRunner(),
+            StandbyRepositoryChecker(self._repository),
+        )
         self._is_primary, self._trouble = False, ""
 
     @property
@@ -109,7 +113,7 @@ class Backups:
     async def before_promotion(self) -> None:
         """Pause WAL archiving until the new primary has verified that it may write to the backup repository.
 
-        Errors are ignored here, because `step_as_primary` reports them.
+        Errors are ignored here, because `poll_as_primary` reports them.
         """
         await self._stop_work()
         self._is_primary = True
@@ -127,13 +131,13 @@ class Backups:
     async def _before_change(self) -> None:
         await self._stop_work()
         if self._settings().backup_options != self._repository.settings.backup_options:
-            await cancel(*self._jobs.running("restore"))  # it would continue with another repository's WAL
+            await cancel_tasks(*self._jobs.running("restore"))  # it would continue with another repository's WAL
 
     @property
     def _is_idle(self) -> bool:
         return self._work is None or self._work.done()
 
-    async def step_as_standby(self) -> None:
+    async def poll_as_standby(self) -> None:
         """On a standby, start the periodic check of the backup repository, if it is due and the server runs."""
         if self._settings().backup_options and self._is_idle and running_time_s() >= self._due_s:
             try:
@@ -142,7 +146,7 @@ class Backups:
             except ResourceProblem as problem:
                 self._check.problem, runs = str(problem), False
             self._due_s, self._work = (
-                running_time_s() + CHECK_INTERVAL_S,
+                running_time_s() + REPOSITORY_CHECK_INTERVAL_S,
                 start_task(self._check_standby(runs=runs), "backup check"),
             )
 
@@ -153,7 +157,7 @@ class Backups:
                 await self._check.run(record)
                 await self._restores.clean_up()
 
-    async def step_as_primary(self) -> None:
+    async def poll_as_primary(self) -> None:
         """Start any backup work that is due on a primary."""
         if not self._settings().backup_options:
             return await self._stop_work()
@@ -166,13 +170,13 @@ class Backups:
     async def _step(self) -> str:
         ((is_on, waiting, has_failed, is_late),) = await self._server.query(ARCHIVER_QUERY)
         if is_on != "t":
-            return NEEDS_RESTART
+            return RESTART_REQUIRED_MESSAGE
         maintainer = self._maintainer = self._maintainer or RepositoryMaintainer(
-            self._context, self._repository, self.other_data, self._record, self._query
+            self._context, self._repository, self.adopter, self._record, self._query
         )
         wrong = check_schedules(self._settings())
         if not self._is_idle:
-            if running_time_s() > self._due_s + OVERDUE_S:
+            if running_time_s() > self._due_s + BACKUP_OVERDUE_AFTER_S:
                 return "the backup is overdue: it has not finished within a day"
         elif running_time_s() >= self._due_s and maintainer.has_work():
             self._due_s, self._work = running_time_s(), start_task(self._maintain(maintainer), "backup")
@@ -180,7 +184,9 @@ class Backups:
             maintainer.backups
             and not wrong
             and not self._jobs.running()
-            and is_verification_due(self._settings().verify_schedule, self._record.value or BackupRecord(), now_s())
+            and is_verification_due(
+                self._settings().verify_schedule, self._record.value or BackupRecord(), wall_clock_s()
+            )
         ):
             await self._start(DatabaseJobRequest(group="", id=secrets.token_hex(4), action="verify"))
         if maintainer.is_writer and waiting != "0" and "t" in {has_failed, is_late}:
@@ -192,16 +198,16 @@ class Backups:
     async def _query(self, statement: str) -> Row:
         """Query the primary on a separate connection, because the main one may be busy."""
         try:
-            return (await self._server.query(statement, kind=BACKUP_SESSION))[0]
+            return (await self._server.query(statement, kind=BACKUP_SESSION_CONNINFO))[0]
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         finally:
-            self._server.disconnect(BACKUP_SESSION)
+            self._server.disconnect(BACKUP_SESSION_CONNINFO)
 
     async def _maintain(self, maintainer: RepositoryMaintainer) -> None:
         pause_s, self._pause_s = (
             self._pause_s,
-            min(2 * self._pause_s, MAX_BACKOFF_S if maintainer.is_writer else CHECK_INTERVAL_S),
+            min(2 * self._pause_s, MAX_BACKOFF_S if maintainer.is_writer else REPOSITORY_CHECK_INTERVAL_S),
         )
         with contextlib.suppress(ResourceProblem):  # the next restore reports the error
             await self._restores.clean_up()
@@ -214,13 +220,15 @@ class Backups:
         else:
             self._failure, self._pause_s, pause_s = "", MIN_BACKOFF_S, MIN_BACKOFF_S
         finally:
-            self._due_s = running_time_s() + (pause_s if maintainer.is_writer else min(pause_s, CHECK_INTERVAL_S))
+            self._due_s = running_time_s() + (
+                pause_s if maintainer.is_writer else min(pause_s, REPOSITORY_CHECK_INTERVAL_S)
+            )
 
     async def _stop_work(self) -> None:
         work, self._work, self._maintainer = self._work, None, None
-        await cancel(*filter(None, [work]), *self._jobs.running("archive", "backup", "take", "verify"))
+        await cancel_tasks(*filter(None, [work]), *self._jobs.running("archive", "backup", "take", "verify"))
         self._failure, self._trouble, self._pause_s, self._due_s = "", "", MIN_BACKOFF_S, 0.0
-        self._check = StandbyCheck(self._repository)
+        self._check = StandbyRepositoryChecker(self._repository)
 
     async def stop_primary(self) -> None:
         """Cancel the primary's backup work. A running restore continues."""
@@ -229,7 +237,7 @@ class Backups:
 
     async def stop_all(self) -> None:
         """Cancel all backup work, including restores."""
-        await cancel(*self._jobs.running())
+        await cancel_tasks(*self._jobs.running())
         await self.stop_primary()
 
     async def before_rebuild(self) -> None:
@@ -252,7 +260,7 @@ class Backups:
                 await self._record.read(), primary, only_current_timeline=after_adoption
             )
             position = await wait_with_progress(self._context, "restoring a backup", restore)
-            if not (await query_primary() or primary).can_continue(position):
+            if not (await query_primary() or primary).can_stream_to(position):
                 raise ResourceFailed("the primary cannot continue the archive")
         except ResourceProblem as problem:
             self._context.log(f"copying from the primary, and not from a backup: {problem}", level="warning")
@@ -269,14 +277,14 @@ class Backups:
             if request.action != "inspect":
                 await self._configure()
             if self._is_primary and self._maintainer is None:
-                await self.step_as_primary()
+                await self.poll_as_primary()
             await self._start(request)
         response: Json = msgspec.to_builtins(self._jobs.state(request.id))
         return response
 
     async def _start(self, request: DatabaseJobRequest) -> None:
         if request.action == "restore":
-            await cancel(*self._jobs.running("restore", "verify"))
+            await cancel_tasks(*self._jobs.running("restore", "verify"))
         elif request.action == "verify" and self._jobs.running("restore", "verify"):
             raise ResourceFailed("a restore or a verification runs already")
         work = {
@@ -303,7 +311,7 @@ class Backups:
         return DatabaseJobStatus(backups=tuple(one.info for one in (await self._repository.catalog()).backups))
 
     async def _inspect(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
-        return DatabaseJobStatus(found=await self.other_data.inspect(self._settings(), request.directory))
+        return DatabaseJobStatus(found=await self.adopter.inspect(self._settings(), request.directory))
 
     async def _back_up(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         catalog, self._failure = await self._primary().maintain("full" if request.is_full else "incr"), ""
@@ -317,13 +325,13 @@ class Backups:
 
     async def _archive(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         """Archive all committed WAL. Do nothing on a standby, or if this resource never wrote to the repository."""
-        if not self._is_primary or self._trouble == NEEDS_RESTART:
+        if not self._is_primary or self._trouble == RESTART_REQUIRED_MESSAGE:
             return DatabaseJobStatus()
         self._jobs.set_progress(request.id, "archiving the newest commits")
         await (maintainer := self._primary()).check(find_gaps=True)
         if not maintainer.is_writer and not (await self._read_record()).timeline:
             return DatabaseJobStatus()
-        return DatabaseJobStatus(archived_s=now_s(), reached=await maintainer.archive(f"quorate-{request.id}"))
+        return DatabaseJobStatus(archived_s=wall_clock_s(), reached=await maintainer.archive(f"quorate-{request.id}"))
 
     async def _plan(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
         choice = await self._restores.plan(await self._read_record(), request)
@@ -332,7 +340,7 @@ class Backups:
             backups=(choice.backup.info,),
             archived_s=archived_s,
             is_previous_database=choice.is_previous_database,
-            warnings=(*choice.warnings, *["this time is in the future"] * (request.target.time_s > now_s())),
+            warnings=(*choice.warnings, *["this time is in the future"] * (request.target.time_s > wall_clock_s())),
         )
 
     async def _restore(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
@@ -354,7 +362,7 @@ class Backups:
             self._repository.location,
         )
         if maintainer.backups:  # the load may cause a failover, and must not cause another on the next primary
-            await self._record.update(location, verify_began_s=now_s())
+            await self._record.update(location, verify_began_s=wall_clock_s())
         try:
             report("archiving the newest commits")
             await maintainer.check(find_gaps=True)
@@ -364,7 +372,7 @@ class Backups:
                 )
             target, began_s = (
                 RestoreTarget(name=f"quorate-{request.id}", backup=maintainer.backups[-1].info.name),
-                now_s(),
+                wall_clock_s(),
             )
             await maintainer.archive(target.name)
             choice, _ = await self._restores.restore_alongside(
@@ -373,7 +381,7 @@ class Backups:
         except ResourceProblem as problem:
             if maintainer.backups:
                 self._context.log(f"the verification of the backups has failed: {problem}", level="warning")
-                await self._record.update(location, verify_failed_s=now_s())
+                await self._record.update(location, verify_failed_s=wall_clock_s())
             raise
         self._context.log(f"backup {target.backup} is verified")
         await self._record.update(location, verified_s=began_s, verify_failed_s=0.0)

@@ -12,7 +12,7 @@ from quorate.resources.postgresql.server.positions import parse_lsn
 from quorate.sdk.resource_type import ResourceFailed
 
 
-class Database(LocalValue, kw_only=True):
+class StanzaDatabase(LocalValue, kw_only=True):
     """One PostgreSQL database cluster in a pgBackRest stanza. A major upgrade adds another one."""
 
     system_id: str
@@ -27,7 +27,7 @@ class Backup(LocalValue, kw_only=True):
     """One backup. `begin` and `end` are its start and stop LSNs."""
 
     info: DatabaseBackup
-    database: Database
+    database: StanzaDatabase
     began_s: float
     begin: int
     end: int
@@ -36,10 +36,10 @@ class Backup(LocalValue, kw_only=True):
     """The directory of each tablespace, by OID. pgBackRest lists them only when queried for a single backup."""
 
 
-class Catalog(LocalValue):
+class BackupCatalog(LocalValue):
     """The databases and backups in a pgBackRest stanza, oldest first. Empty if the stanza does not exist."""
 
-    databases: tuple[Database, ...] = ()
+    databases: tuple[StanzaDatabase, ...] = ()
     backups: tuple[Backup, ...] = ()
 
 
@@ -53,15 +53,15 @@ class TimelineHistory(LocalValue):
         """Return True if the backup lies on this timeline's history."""
         timeline = backup.info.timeline
         end = backup.end if timeline == self.timeline else self.ancestors.get(timeline, -1)
-        return self.begin(timeline) <= backup.end <= end
+        return self.start_lsn(timeline) <= backup.end <= end
 
-    def begin(self, timeline: int) -> int:
+    def start_lsn(self, timeline: int) -> int:
         """Return the LSN at which this timeline or one of its ancestors starts."""
         return max((end for ancestors, end in self.ancestors.items() if ancestors < timeline), default=0)
 
-    def segments(self, begin: int, end: int, segment_bytes: int) -> Iterator[str]:
-        """Yield the names of the WAL segments from `begin` up to, but excluding, the one that contains `end`."""
-        for number in range(begin // segment_bytes, end // segment_bytes):
+    def segments(self, start_lsn: int, end: int, segment_bytes: int) -> Iterator[str]:
+        """Yield the names of the WAL segments from `start_lsn` up to, but excluding, the one that contains `end`."""
+        for number in range(start_lsn // segment_bytes, end // segment_bytes):
             ancestors = (
                 timeline for timeline, last in sorted(self.ancestors.items()) if number < last // segment_bytes
             )
@@ -86,7 +86,7 @@ def parse_history(timeline: int, text: str) -> TimelineHistory:
     )
 
 
-def parse_catalog(text: str) -> Catalog:
+def parse_catalog(text: str) -> BackupCatalog:
     """Parse the output of `pgbackrest info` for one stanza. Raise ResourceFailed."""
     try:
         (stanza,) = msgspec.json.decode(text)
@@ -94,7 +94,7 @@ def parse_catalog(text: str) -> Catalog:
             raise ResourceFailed(" ".join(stanza["repo"][0]["status"]["message"].split()))
         newest = {one["database"]["id"]: one["max"] or "" for one in stanza.get("archive", ())}
         databases = {
-            one["id"]: Database(
+            one["id"]: StanzaDatabase(
                 system_id=str(one["system-id"]),
                 version=one["version"],
                 archive=f"{one['version']}-{one['id']}",
@@ -124,4 +124,4 @@ def parse_catalog(text: str) -> Catalog:
         )
     except (ValueError, KeyError, TypeError, IndexError) as problem:
         raise ResourceFailed(f"pgBackRest has not listed its backups: {' '.join(text.split())}") from problem
-    return Catalog(tuple(databases.values()), backups)
+    return BackupCatalog(tuple(databases.values()), backups)

@@ -32,7 +32,7 @@ def require_space(directories: Iterable[str], size_bytes: int) -> None:
         )
 
 
-def require_reserve(directories: Iterable[str]) -> None:
+def require_free_space_reserve(directories: Iterable[str]) -> None:
     """Raise ResourceFailed if a disk is nearly full. Restores poll this, as WAL replay needs unpredictable space."""
     for place, spare in _spare_bytes(directories).items():
         if spare < 0:

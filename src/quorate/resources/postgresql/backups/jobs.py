@@ -11,11 +11,11 @@ from quorate.model.resources.database_jobs import DatabaseJobStatus
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 
-JOBS_KEPT: Final = 32
+MAX_FINISHED_JOBS: Final = 32
 CANCEL_TIMEOUT_S: Final = 1.0
 
 
-class Jobs:
+class JobRunner:
     """Runs the backup and restore jobs of one PostgreSQL replica, and tracks their state by job id."""
 
     def __init__(self) -> None:
@@ -36,7 +36,7 @@ class Jobs:
         task = start_task(self._finish(name, work), action)
         self._tasks[task], self._states[name] = action, DatabaseJobStatus()
         task.add_done_callback(self._tasks.pop)
-        for old in [name for name, job in self._states.items() if job.is_done][:-JOBS_KEPT]:
+        for old in [name for name, job in self._states.items() if job.is_done][:-MAX_FINISHED_JOBS]:
             del self._states[old]
             self._failures.pop(old, None)
         await asyncio.sleep(0)  # a task that is canceled before it starts would record no result
@@ -66,7 +66,7 @@ class Jobs:
                 self._failures[name] = failure
 
 
-async def cancel(*tasks: asyncio.Task[object]) -> None:
+async def cancel_tasks(*tasks: asyncio.Task[object]) -> None:
     """Cancel tasks, and wait only briefly, so that a program stuck on a network share cannot delay a failover."""
     for task in tasks:
         task.cancel()

@@ -8,27 +8,27 @@ from datetime import UTC, datetime
 from typing import Final, NoReturn, Unpack
 
 from quorate.model.base import encode, replace
-from quorate.resources.job_schedule import last_time_s, schedule_problem
-from quorate.resources.postgresql.backups.adoption import DataAdopter, Origin
+from quorate.resources.job_schedule import last_scheduled_time_s, schedule_problem
+from quorate.resources.postgresql.backups.adoption import DataAdopter, DataOrigin
 from quorate.resources.postgresql.backups.archive import (
     WAL_STATE_QUERY,
     WalState,
     add_history_files,
-    fill_gaps,
-    foreign_timeline,
+    archive_missing_segments,
+    find_common_timeline,
+    find_diverged_timeline,
     parse_wal_state,
-    shared_timeline,
 )
-from quorate.resources.postgresql.backups.catalog import Backup, Catalog, segment_start_lsn
-from quorate.resources.postgresql.backups.record import BackupRecord, RecordChanges, StoredRecord
-from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, Repository
+from quorate.resources.postgresql.backups.catalog import Backup, BackupCatalog, segment_start_lsn
+from quorate.resources.postgresql.backups.record import BackupRecord, BackupRecordChanges, BackupRecordStore
+from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.backups.writer import (
-    TAKE_COMMAND,
+    TAKE_REPOSITORY_COMMAND,
     WRITER_FILE,
-    Writer,
-    is_own_database,
-    lacks_backup,
+    RepositoryWriter,
+    lacks_newest_backup,
     repository_access,
+    stanza_matches_database,
     writer_name,
 )
 from quorate.resources.postgresql.config.manifest import Settings
@@ -36,15 +36,17 @@ from quorate.resources.postgresql.server.session import Row
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-WRITER_CHECK_INTERVAL_S: Final = 60.0
-GAP_CHECK_INTERVAL_S: Final = 3600.0
-TABLESPACES: Final = "SELECT string_agg(oid::text, ' ') FROM pg_tablespace WHERE pg_tablespace_location(oid) ~ '^/'"
-OTHER_DATABASE: Final = (
+OWNERSHIP_CHECK_INTERVAL_S: Final = 60.0
+WAL_GAP_CHECK_INTERVAL_S: Final = 3600.0
+TABLESPACES_QUERY: Final = (
+    "SELECT string_agg(oid::text, ' ') FROM pg_tablespace WHERE pg_tablespace_location(oid) ~ '^/'"
+)
+OTHER_DATABASE_MESSAGE: Final = (
     "the repository belongs to another database; restore that one, or set another stanza in backup_options"
 )
 
 
-def due_backup_type(settings: Settings, backups: Sequence[Backup], now_s: float) -> str:
+def due_backup_type(settings: Settings, backups: Sequence[Backup], wall_clock_s: float) -> str:
     """Return the pgBackRest type (`full` or `incr`) of the scheduled backup that is due, or "" if none is."""
     full = [one for one in backups if one.info.kind == "full"]
     for kind, schedule, made in (
@@ -54,13 +56,13 @@ def due_backup_type(settings: Settings, backups: Sequence[Backup], now_s: float)
         if (
             schedule
             and not schedule_problem(schedule, "")
-            and last_time_s(schedule, now_s) > max((one.began_s for one in made), default=0.0)
+            and last_scheduled_time_s(schedule, wall_clock_s) > max((one.began_s for one in made), default=0.0)
         ):
             return kind
     return ""
 
 
-def now_s() -> float:
+def wall_clock_s() -> float:
     """Return the Unix time. Backup schedules are times of day, so a monotonic clock would not do."""
     return datetime.now(UTC).timestamp()
 
@@ -76,7 +78,7 @@ class RepositoryMaintainer:
         context: Context,
         repository: Repository,
         other: DataAdopter,
-        record: StoredRecord,
+        record: BackupRecordStore,
         query: Callable[[str], Awaitable[Row]],
     ) -> None:
         self.backups: list[Backup] = []
@@ -98,15 +100,19 @@ class RepositoryMaintainer:
 
     def has_work(self) -> bool:
         """Return True if the repository must be checked, or if a backup is due."""
-        needs_backup = not self._is_gapless or bool(due_backup_type(self._repository.settings, self.backups, now_s()))
+        needs_backup = not self._is_gapless or bool(
+            due_backup_type(self._repository.settings, self.backups, wall_clock_s())
+        )
         return running_time_s() >= self._check_due_s or (self.is_writer and needs_backup)
 
-    async def maintain(self, wanted: str = "") -> Catalog:
+    async def maintain(self, wanted: str = "") -> BackupCatalog:
         """Check the repository, take any backup that is due or `wanted` (`full`, `incr`), and return its catalog."""
         async with self._backup_lock:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.check()
-            requested = wanted or due_backup_type(self._repository.settings, self.backups, now_s()) * bool(self.backups)
+            requested = wanted or due_backup_type(self._repository.settings, self.backups, wall_clock_s()) * bool(
+                self.backups
+            )
             if not wanted and not (
                 self.is_writer and (requested or not self._is_gapless or await self._lacks_tablespace())
             ):
@@ -114,7 +120,7 @@ class RepositoryMaintainer:
             self._require_writer()
             kind = (requested or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
             await self._repository.run(
-                "--repo=1", f"--type={kind}", "--no-expire-auto", "backup", limit_ms=LONG_TIMEOUT_MS
+                "--repo=1", f"--type={kind}", "--no-expire-auto", "backup", limit_ms=BACKUP_RESTORE_TIMEOUT_MS
             )
             catalog = await self.check(find_gaps=True)
             self._require_writer()
@@ -129,14 +135,14 @@ class RepositoryMaintainer:
                 and self._repository.options.get("expire-auto") != "n"
                 and not self.backups[-1].has_corrupt_pages
             ):
-                await self._repository.run("--repo=1", "expire", limit_ms=LONG_TIMEOUT_MS)
+                await self._repository.run("--repo=1", "expire", limit_ms=BACKUP_RESTORE_TIMEOUT_MS)
                 return await self._repository.catalog()
             return catalog
 
     async def _lacks_tablespace(self) -> bool:
         """Return True if a tablespace was created after the last backup. No restore can start from that backup."""
         async with self._check_lock:  # all queries share one session
-            current = {*map(int, (await self._query(TABLESPACES))[0].split())}
+            current = {*map(int, (await self._query(TABLESPACES_QUERY))[0].split())}
         if not current or not self.backups:
             return False
         detailed = (await self._repository.catalog(self.backups[-1].info.name)).backups
@@ -154,10 +160,10 @@ class RepositoryMaintainer:
         if not self.is_writer:
             raise ResourceFailed(self.problem)
 
-    async def _update_record(self, **fields: Unpack[RecordChanges]) -> None:
+    async def _update_record(self, **fields: Unpack[BackupRecordChanges]) -> None:
         await self._record.update(self._repository.location, **fields)
 
-    async def check(self, *, find_gaps: bool = False, take_over: bool = False) -> Catalog:
+    async def check(self, *, find_gaps: bool = False, take_over: bool = False) -> BackupCatalog:
         """Check whether this primary may write to the backup repository. If so, fill gaps in the WAL archive.
 
         With `take_over`, claim a repository that another resource writes to. Return the repository's catalog.
@@ -168,7 +174,10 @@ class RepositoryMaintainer:
                 (await self._record.acquire()).for_location(repository.location),
                 await repository.catalog(),
             )
-            writer, origin = await repository.writer(catalog), await self._other.origin(repository.settings.data_folder)
+            writer, origin = (
+                await repository.read_writer(catalog),
+                await self._other.origin(repository.settings.data_folder),
+            )
             wal = parse_wal_state(await self._query(WAL_STATE_QUERY))
             allowed = repository_access(record, writer, catalog, wal.system_id, origin)
             if take_over and allowed != "write":
@@ -177,28 +186,28 @@ class RepositoryMaintainer:
                 allowed, record = "write", replace(record, backup="")
             if allowed == "write":
                 await self._check_additional(record, wal, origin, take_over=take_over, is_new=not catalog.databases)
-                catalog, writer = await self._claim(record, catalog, writer, wal, origin)
+                catalog, writer = await self._record_as_writer(record, catalog, writer, wal, origin)
                 await self._select_backups(record, catalog, writer, wal)
                 if find_gaps or not self._is_gapless or running_time_s() >= self._gaps_due_s:
                     await self._complete_archive(catalog, wal)
             elif allowed == "read":
                 if writer is None and catalog.databases and catalog.databases[-1].system_id == wal.system_id:
                     # Under version 1.0.0, this resource may have written. Its restores must follow that timeline.
-                    written = await shared_timeline(repository, catalog.databases[-1], wal, origin.used_timeline)
+                    written = await find_common_timeline(repository, catalog.databases[-1], wal, origin.used_timeline)
                     await self._update_record(only_reads=True, timeline=max(written, record.timeline))
                 await self._become_reader(
-                    writer_name(writer) if is_own_database(catalog, wal.system_id, origin) else ""
+                    writer_name(writer) if stanza_matches_database(catalog, wal.system_id, origin) else ""
                 )
             elif writer is not None and not writer.id:
                 await self._pause_archiving(
-                    f"{WRITER_FILE} in the repository is damaged, so WAL fills the disk; run {TAKE_COMMAND}"
+                    f"{WRITER_FILE} in the repository is damaged, so WAL fills the disk; run {TAKE_REPOSITORY_COMMAND}"
                 )
             else:
                 await self._pause_archiving(
                     "the repository is not the one with the earlier backups, so WAL fills the disk; mount the same "
-                    f"share on all nodes, or begin a new repository with {TAKE_COMMAND}"
+                    f"share on all nodes, or begin a new repository with {TAKE_REPOSITORY_COMMAND}"
                 )
-            self._check_due_s = running_time_s() + WRITER_CHECK_INTERVAL_S
+            self._check_due_s = running_time_s() + OWNERSHIP_CHECK_INTERVAL_S
             return catalog
 
     async def _pause_archiving(self, why: str) -> NoReturn:
@@ -207,7 +216,7 @@ class RepositoryMaintainer:
         raise ResourceFailed(why)
 
     async def _check_additional(
-        self, record: BackupRecord, wal: WalState, origin: Origin, *, take_over: bool, is_new: bool
+        self, record: BackupRecord, wal: WalState, origin: DataOrigin, *, take_over: bool, is_new: bool
     ) -> None:
         """Raise if another resource writes to an additional repository, because pgBackRest archives to all.
 
@@ -215,10 +224,10 @@ class RepositoryMaintainer:
         repository is empty too (`is_new`).
         """
         empty = 0
-        for further in self._repository.additional():
+        for further in self._repository.additional_repositories():
             try:
                 catalog = await further.catalog()
-                writer = await further.writer(catalog)
+                writer = await further.read_writer(catalog)
             except ResourceFailed:
                 if self.is_writer:  # the archiver reports the outage
                     continue
@@ -229,13 +238,13 @@ class RepositoryMaintainer:
             if not take_over:
                 await self._pause_archiving(
                     f"{writer_name(writer)} writes to repo{further.number}, so WAL fills the disk; if this database "
-                    f"replaces it, run {TAKE_COMMAND}; else remove repo{further.number} from backup_options"
+                    f"replaces it, run {TAKE_REPOSITORY_COMMAND}; else remove repo{further.number} from backup_options"
                 )
             await self._require_continuation(further, catalog, writer, wal, origin)
             self.is_writer = False  # forces the writer to be recorded again
         if empty and not take_over:
             await self._pause_archiving(
-                f"repo{empty} is empty, so WAL fills the disk; mount its share, or begin it with {TAKE_COMMAND}"
+                f"repo{empty} is empty, so WAL fills the disk; mount its share, or begin it with {TAKE_REPOSITORY_COMMAND}"
             )
         if empty:
             await self._repository.run("stanza-create")
@@ -246,18 +255,23 @@ class RepositoryMaintainer:
         self.is_writer, self._is_gapless, self.backups = False, False, []
         other = (
             f"{writer} writes to the repository; that is right for a rehearsal. Only if this database replaces it, "
-            f"run {TAKE_COMMAND}; for backups of its own, set another stanza"
+            f"run {TAKE_REPOSITORY_COMMAND}; for backups of its own, set another stanza"
         )
-        self.problem = f"nothing is backed up, because {other if writer else OTHER_DATABASE}"
+        self.problem = f"nothing is backed up, because {other if writer else OTHER_DATABASE_MESSAGE}"
         await self._repository.set_archiver("discard")
         await self._update_record(only_reads=True)
 
     async def _require_continuation(
-        self, repository: Repository, catalog: Catalog, writer: Writer | None, wal: WalState, origin: Origin
+        self,
+        repository: Repository,
+        catalog: BackupCatalog,
+        writer: RepositoryWriter | None,
+        wal: WalState,
+        origin: DataOrigin,
     ) -> None:
         """Reject a repository in which this primary's WAL segment names could collide with another primary's."""
-        if not is_own_database(catalog, wal.system_id, origin):
-            raise ResourceFailed(OTHER_DATABASE)
+        if not stanza_matches_database(catalog, wal.system_id, origin):
+            raise ResourceFailed(OTHER_DATABASE_MESSAGE)
         if not catalog.databases:
             return
         database, timeline = catalog.databases[-1], wal.history.timeline
@@ -266,24 +280,29 @@ class RepositoryMaintainer:
         has_moved = writer is not None and writer.timeline > (
             timeline if writer.origin == origin else origin.used_timeline
         )
-        if is_ahead or has_moved or await foreign_timeline(repository, database, wal):
+        if is_ahead or has_moved or await find_diverged_timeline(repository, database, wal):
             raise ResourceFailed(
                 f"{writer_name(writer)} has archived a timeline that this database would use, too; restore again and "
                 "then take the repository, or keep these data and set another stanza in backup_options"
             )
 
-    async def _claim(
-        self, record: BackupRecord, catalog: Catalog, known: Writer | None, wal: WalState, origin: Origin
-    ) -> tuple[Catalog, Writer]:
+    async def _record_as_writer(
+        self,
+        record: BackupRecord,
+        catalog: BackupCatalog,
+        known: RepositoryWriter | None,
+        wal: WalState,
+        origin: DataOrigin,
+    ) -> tuple[BackupCatalog, RepositoryWriter]:
         repository, timeline = self._repository, wal.history.timeline
         if is_new := not catalog.databases or catalog.databases[-1].system_id != wal.system_id:
             await repository.run("stanza-upgrade" if catalog.databases else "stanza-create")
             catalog = await repository.catalog()
         name = f"the database in {repository.settings.data_folder[-50:]} on {self._context.node}"
         database = catalog.databases[-1]
-        writer = replace(known or Writer(), id=record.writer, name=name, timeline=timeline, origin=origin)
+        writer = replace(known or RepositoryWriter(), id=record.writer, name=name, timeline=timeline, origin=origin)
         if known is None or database.newest_segment[:8] > f"{timeline:08X}":
-            foreign = await foreign_timeline(repository, database, wal)
+            foreign = await find_diverged_timeline(repository, database, wal)
             later = (one for one in catalog.backups if one.info.timeline >= min(foreign, timeline + 1) > 0)
             names = {*writer.foreign_backups, *(one.info.name for one in later)}
             writer = replace(writer, foreign_timeline=foreign, foreign_backups=tuple(sorted(names)))
@@ -298,7 +317,9 @@ class RepositoryMaintainer:
             )
         return catalog, writer
 
-    async def _select_backups(self, record: BackupRecord, catalog: Catalog, writer: Writer, wal: WalState) -> None:
+    async def _select_backups(
+        self, record: BackupRecord, catalog: BackupCatalog, writer: RepositoryWriter, wal: WalState
+    ) -> None:
         own = (one for one in catalog.backups if one.database == catalog.databases[-1] and wal.history.contains(one))
         used, foreign = writer.origin.used_timeline, writer.foreign_backups
         self.backups = [one for one in own if one.info.timeline > used and one.info.name not in foreign]
@@ -308,19 +329,19 @@ class RepositoryMaintainer:
                 f"backup {self.backups[-1].info.name} has damaged pages, so no backup expires; move the group, "
                 "rebuild this replica, and create a full backup"
             )
-        if lacks_backup(record, catalog):
+        if lacks_newest_backup(record, catalog):
             await self._record_loss(f"backup {record.backup} has disappeared from the repository")
-        if lacks_backup(record, catalog) or not record.backup:
+        if lacks_newest_backup(record, catalog) or not record.backup:
             await self._update_record(backup="", backup_s=0.0, verified_s=0.0)
         await self._update_record(only_reads=False, timeline=wal.history.timeline)
 
-    async def _complete_archive(self, catalog: Catalog, wal: WalState) -> None:
+    async def _complete_archive(self, catalog: BackupCatalog, wal: WalState) -> None:
         """Archive missing WAL files. Record the newest backup as usable only if the WAL after it has no gap."""
         first = min((one.info.timeline for one in self.backups), default=wal.history.timeline)
         await add_history_files(self._repository, catalog.databases[-1], wal, first)
         if self.backups:
             newest = self.backups[-1]
-            if lost := await fill_gaps(self._repository, wal, newest):
+            if lost := await archive_missing_segments(self._repository, wal, newest):
                 await self._record_loss(
                     f"the archive lacks WAL files from {lost[0]} to {lost[-1]}, and no restore can pass them from "
                     f"backup {newest.info.name}"
@@ -328,7 +349,7 @@ class RepositoryMaintainer:
             else:
                 await self._update_record(backup=newest.info.name, backup_s=newest.info.ended_s)
                 self._is_gapless = True
-        self._gaps_due_s = running_time_s() + GAP_CHECK_INTERVAL_S
+        self._gaps_due_s = running_time_s() + WAL_GAP_CHECK_INTERVAL_S
 
     async def _record_loss(self, loss: str) -> None:
         self._is_gapless = False

@@ -9,11 +9,15 @@ from typing import Final
 
 from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, NodeCheck
 from quorate.resources.job_schedule import schedule_problem
-from quorate.resources.postgresql.config.backup_properties import PROGRAM_PATH, local_repository, split_options
+from quorate.resources.postgresql.config.backup_properties import (
+    PGBACKREST_SEARCH_PATH,
+    local_repository_path,
+    split_options,
+)
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-CHECK_SCRIPT: Final = read_script(__file__, "try-options", PROGRAM_PATH=PROGRAM_PATH)
+CHECK_OPTIONS_SCRIPT: Final = read_script(__file__, "try-options", PROGRAM_PATH=PGBACKREST_SEARCH_PATH)
 
 
 def _failed(name: str, reason: str) -> NodeCheck:
@@ -38,8 +42,10 @@ async def check_options(
     if not (options := split_options(settings.backup_options)):
         return ()
     lines = "".join(f"{name}={value}\n" for name, value in options if name != "stanza")
-    directory = local_repository(dict(options))
-    _, output = await run(*shell_command(CHECK_SCRIPT, str(programs), directory), BACKUP_OPTIONS=f"[global]\n{lines}")
+    directory = local_repository_path(dict(options))
+    _, output = await run(
+        *shell_command(CHECK_OPTIONS_SCRIPT, str(programs), directory), BACKUP_OPTIONS=f"[global]\n{lines}"
+    )
     faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
     if directory and Path(directory).is_relative_to(settings.data_folder):
         faults.append(f"{directory} is in the data directory, where a new base backup would delete it")

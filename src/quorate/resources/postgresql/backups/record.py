@@ -39,7 +39,7 @@ class BackupRecord(Value, frozen=True, kw_only=True):
         return self if location == self.location else BackupRecord(writer=self.writer, location=location)
 
 
-class RecordChanges(TypedDict, total=False):
+class BackupRecordChanges(TypedDict, total=False):
     """New values for fields of `BackupRecord`."""
 
     only_reads: bool
@@ -52,7 +52,7 @@ class RecordChanges(TypedDict, total=False):
     loss: str
 
 
-class StoredRecord:
+class BackupRecordStore:
     """Stores a resource's backup state in the cluster database, and caches it so that backups survive an outage."""
 
     def __init__(self, context: Context) -> None:
@@ -94,7 +94,7 @@ class StoredRecord:
             self.value, self._stored, self._token = record, record, self._context.token
         return self.value
 
-    async def update(self, location: str, **fields: Unpack[RecordChanges]) -> None:
+    async def update(self, location: str, **fields: Unpack[BackupRecordChanges]) -> None:
         """Update fields of the backup state in the cluster database. The next call retries a failed write."""
         async with self._lock:
             self.value = record = replace((await self.acquire()).for_location(location), **fields)

@@ -15,16 +15,16 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import RestoreTarget
 from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory, segment_name, segment_start_lsn
-from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, SESSION_OPTIONS, Repository
+from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEOUT_MS, PGOPTIONS, Repository
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.server.positions import parse_lsn
 from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER
 from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
 
-RECOVER: Final = read_script(__file__, "recover")
-TRUNCATE_WAL: Final = read_script(__file__, "cut-wal", STANDBY_MARK=STANDBY_MARKER)
-READ_ALL: Final = read_script(__file__, "read-all")
+RECOVER_SCRIPT: Final = read_script(__file__, "recover")
+TRUNCATE_WAL_SCRIPT: Final = read_script(__file__, "cut-wal", STANDBY_MARK=STANDBY_MARKER)
+READ_ALL_TABLES_SCRIPT: Final = read_script(__file__, "read-all")
 _ISOLATED: Final = {"autovacuum": "off", "fsync": "off", "max_worker_processes": "0", "restore_command": "false"}
 """Without background workers, no subscription or extension job can reach another server."""
 _SETTINGS: Final = {
@@ -50,7 +50,7 @@ _SETTINGS: Final = {
 """These override the ALTER SYSTEM settings that the backup contains."""
 _REACHED: Final = "shutdown at recovery target"
 _NOT_REACHED: Final = "recovery ended before configured recovery target"
-CONTROL_DATA: Final = read_script(__file__, "control-data")
+CONTROL_DATA_SCRIPT: Final = read_script(__file__, "control-data")
 
 
 class RecoveryResult(LocalValue, kw_only=True):
@@ -67,7 +67,7 @@ def format_time(time_s: float) -> str:
     return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
-class Recovery:
+class PointInTimeRecovery:
     """Restores one backup into empty directories, and replays the archived WAL. Methods raise ResourceProblem."""
 
     def __init__(self, repository: Repository, settings: Settings, programs: Path, backup: Backup) -> None:
@@ -84,7 +84,7 @@ class Recovery:
         ]
         arguments += [f"--tablespace-map={number}={directory}" for number, directory in tablespaces.items()]
         arguments += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
-        await self._repository.run("--repo=1", *arguments, "restore", limit_ms=LONG_TIMEOUT_MS)
+        await self._repository.run("--repo=1", *arguments, "restore", limit_ms=BACKUP_RESTORE_TIMEOUT_MS)
 
     async def replay_wal(self, target: RestoreTarget, history: TimelineHistory, must_reach: int = 0) -> RecoveryResult:
         """Replay the archived WAL along the timelines of `history`, up to the recovery target.
@@ -116,7 +116,7 @@ class Recovery:
             before = f"; restore to a time before {format_time(last_s)}" if last_s else ""
             raise ResourceFailed(f"the archive has a gap at {segment_name(timeline, end, segment_bytes)}{before}")
         arguments = (segment_name(timeline, end, segment_bytes), str(end % segment_bytes), str(segment_bytes))
-        cut = await self._repository.shell(TRUNCATE_WAL, self._settings.data_folder, *arguments)
+        cut = await self._repository.shell(TRUNCATE_WAL_SCRIPT, self._settings.data_folder, *arguments)
         if cut.exit_code != 0:
             raise ResourceFailed(f"the WAL after the target cannot be cut off: {cut.text}")
         next_s = _time_after(r"stopping before \w+ of transaction \d+, time", output)
@@ -124,8 +124,10 @@ class Recovery:
 
     async def verify(self) -> None:
         """Start the restored database without network or archiving, and read all tables. It is unusable afterwards."""
-        arguments = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
-        end = await self._repository.shell(READ_ALL, *arguments, timeout_ms=LONG_TIMEOUT_MS, has_network=False)
+        arguments = (str(self._programs), self._settings.data_folder, PGOPTIONS, *self._options(_ISOLATED))
+        end = await self._repository.shell(
+            READ_ALL_TABLES_SCRIPT, *arguments, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS, has_network=False
+        )
         if end.exit_code != 0:
             raise ResourceFailed(f"the restored database cannot be read: {end.text}")
 
@@ -152,12 +154,12 @@ class Recovery:
         arguments = (*self._options(values), f"--recovery_target_{stop}")
         server = str(self._programs / "postgres")
         end = await self._repository.shell(
-            RECOVER, server, settings.data_folder, *arguments, timeout_ms=LONG_TIMEOUT_MS
+            RECOVER_SCRIPT, server, settings.data_folder, *arguments, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS
         )
         return end.output
 
     async def _recovery_end(self) -> tuple[int, int, int]:
-        end = await self._repository.shell(CONTROL_DATA, str(self._programs), self._settings.data_folder)
+        end = await self._repository.shell(CONTROL_DATA_SCRIPT, str(self._programs), self._settings.data_folder)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the restored database cannot be read: {end.text}")
         values = {name: value.strip() for name, _, value in (line.partition(":") for line in end.output.splitlines())}

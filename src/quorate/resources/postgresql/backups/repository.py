@@ -14,31 +14,31 @@ from typing import Final, Literal
 from quorate.model.base import CorruptData, decode
 from quorate.model.resources.database_jobs import NO_BACKUPS_MESSAGE
 from quorate.resources.postgresql.backups.catalog import (
-    Catalog,
-    Database,
+    BackupCatalog,
+    StanzaDatabase,
     TimelineHistory,
     parse_catalog,
     parse_history,
 )
-from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
+from quorate.resources.postgresql.backups.writer import WRITER_FILE, RepositoryWriter
 from quorate.resources.postgresql.config.backup_properties import (
-    ARCHIVE_SCRIPT,
-    PROGRAM_PATH,
-    local_repository,
+    ARCHIVE_SCRIPT_NAME,
+    PGBACKREST_SEARCH_PATH,
+    local_repository_path,
     split_options,
 )
 from quorate.resources.postgresql.config.configuration import SOCKET_DIRECTORY
-from quorate.resources.postgresql.config.managed_settings import LOCAL_SESSION
+from quorate.resources.postgresql.config.managed_settings import LOCAL_SESSION_SETTINGS
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.replication.history import history_file_name
-from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.sdk.facilities import CallEnd, FacilityError, Program
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-SHORT_TIMEOUT_MS: Final = 600_000
-LONG_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
-MAX_BYTES: Final = 32 << 20
+COMMAND_TIMEOUT_MS: Final = 600_000
+BACKUP_RESTORE_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
+MAX_OUTPUT_BYTES: Final = 32 << 20
 CONFIG_FILE: Final = "pgbackrest.conf"
 ARCHIVER_CONFIG_FILE: Final = "pgbackrest-archive.conf"
 """The pgBackRest configuration for `archive_command`. It names a repository only once the primary has verified that
@@ -47,42 +47,42 @@ _OVERFLOW: Final = "pgbackrest-overflow.conf"
 """Lets pgBackRest apply `archive-push-queue-max` while the archiver is paused. It names no usable repository."""
 _DISCARD: Final = "# discard"
 _LOCATION: Final = re.compile(r"repo1?-(type|path|(sftp-)?host|\w+-(account|bucket|container|endpoint))")
-WRAPPER: Final = "pgbackrest"
+WRAPPER_SCRIPT_NAME: Final = "pgbackrest"
 """The wrapper script that runs pgBackRest for this resource. Administrators can use it too."""
-SESSION_OPTIONS: Final = " ".join(
-    "--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in LOCAL_SESSION.items()
+PGOPTIONS: Final = " ".join(
+    "--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in LOCAL_SESSION_SETTINGS.items()
 )
 _DEFAULTS: Final = {"log-level-console": "warn", "log-level-stderr": "off", "log-level-file": "off", "start-fast": "y"}
 
-ARCHIVE: Final = read_script(
+ARCHIVE_COMMAND_SCRIPT: Final = read_script(
     __file__,
     "archive",
-    STARTER=WRAPPER,
+    STARTER=WRAPPER_SCRIPT_NAME,
     ARCHIVER_CONFIGURATION=ARCHIVER_CONFIG_FILE,
     OVERFLOW=_OVERFLOW,
     DISCARD=_DISCARD,
     SOCKET_FOLDER=SOCKET_DIRECTORY,
 )
-PUT: Final = read_script(__file__, "put")
-PACKED: Final = read_script(__file__, "packed")
-IS_READ_ONLY: Final = read_script(__file__, "is-read-only")
+PUT_FILE_SCRIPT: Final = read_script(__file__, "put")
+COMPRESS_OUTPUT_SCRIPT: Final = read_script(__file__, "packed")
+IS_READ_ONLY_SCRIPT: Final = read_script(__file__, "is-read-only")
 
 
 class Repository:
     """This node's access to the pgBackRest repository of one resource. All methods raise ResourceProblem."""
 
-    def __init__(self, context: Context, directories: Directories, settings: Settings) -> None:
+    def __init__(self, context: Context, directories: DirectoryManager, settings: Settings) -> None:
         self.settings = settings
         self.number = 1
         """The pgBackRest repository number (`--repo`) to read from."""
-        self._context, self._directories, self._write = context, directories, directories.for_tasks().write
+        self._context, self._directories, self._write = context, directories, directories.for_background_tasks().write
         self._written: dict[str, str] = {}
         self._archiver: str | None = None
 
     @property
     def wrapper(self) -> str:
         """Return the path of the pgBackRest wrapper script."""
-        return str(self._directories.run / WRAPPER)
+        return str(self._directories.run / WRAPPER_SCRIPT_NAME)
 
     @property
     def unused_passphrases(self) -> list[str]:
@@ -105,7 +105,7 @@ class Repository:
     def _stanza(self) -> str:
         return self.options.get("stanza", "main")
 
-    def additional(self) -> Iterator[Repository]:
+    def additional_repositories(self) -> Iterator[Repository]:
         """Yield a read-only accessor for each additional pgBackRest repository (repo2, repo3 and so on)."""
         numbers = {int(found[1]) for name in self.options if (found := re.match(r"repo(\d+)-", name))}
         for number in sorted(numbers - {1}):
@@ -115,9 +115,9 @@ class Repository:
 
     async def is_read_only(self) -> bool:
         """Return True if the archive is a directory that the server's user cannot write to."""
-        if not (directory := local_repository(self.options)):
+        if not (directory := local_repository_path(self.options)):
             return False
-        return (await self.shell(IS_READ_ONLY, f"{directory}/archive/{self._stanza}")).exit_code == 0
+        return (await self.shell(IS_READ_ONLY_SCRIPT, f"{directory}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
         """Update pgBackRest's configuration files. `before_change` must cancel all work that uses the old ones."""
@@ -154,32 +154,34 @@ class Repository:
             f"pg1-socket-path={run}/{SOCKET_DIRECTORY}",
         )
         programs = settings.program_folder or self._directories.bindir  # a node without data has no bindir yet
-        variables = (f"PATH={programs}:{PROGRAM_PATH}", f"PGOPTIONS={SESSION_OPTIONS}")
+        variables = (f"PATH={programs}:{PGBACKREST_SEARCH_PATH}", f"PGOPTIONS={PGOPTIONS}")
         argv = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
         wrapper = f'exec {argv} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIG_FILE}}}" "$@"\n'
         return {
             CONFIG_FILE: "\n".join(("[global]", *lines, *own, "")),
             _OVERFLOW: "\n".join(("[global]", "repo1-path=/dev/null", *limit, *own, "")) if limit else "",
-            WRAPPER: wrapper,
-            ARCHIVE_SCRIPT: ARCHIVE,
+            WRAPPER_SCRIPT_NAME: wrapper,
+            ARCHIVE_SCRIPT_NAME: ARCHIVE_COMMAND_SCRIPT,
         }
 
-    async def run(self, *argv: str, limit_ms: int = SHORT_TIMEOUT_MS) -> str:
+    async def run(self, *argv: str, limit_ms: int = COMMAND_TIMEOUT_MS) -> str:
         """Run a pgBackRest command, and return its output."""
-        result = await self.shell(PACKED, self.wrapper, *argv, timeout_ms=limit_ms)
+        result = await self.shell(COMPRESS_OUTPUT_SCRIPT, self.wrapper, *argv, timeout_ms=limit_ms)
         if result.exit_code != 0:
             before, mark, error = result.text.partition("ERROR: ")
             is_missing = not mark and "pgbackrest" in before and "No such file" in before
             raise ResourceFailed("pgBackRest is not installed" if is_missing else f"pgBackRest: {error or before}")
         try:
             return (
-                zlib.decompressobj(31).decompress(base64.b64decode(result.output), MAX_BYTES).decode(errors="replace")
+                zlib.decompressobj(31)
+                .decompress(base64.b64decode(result.output), MAX_OUTPUT_BYTES)
+                .decode(errors="replace")
             )
         except (ValueError, zlib.error) as problem:
             raise ResourceFailed("the response of pgBackRest is too long") from problem
 
     async def shell(
-        self, script: ShellScript, *arguments: str, timeout_ms: int = SHORT_TIMEOUT_MS, has_network: bool = True
+        self, script: ShellScript, *arguments: str, timeout_ms: int = COMMAND_TIMEOUT_MS, has_network: bool = True
     ) -> CallEnd:
         """Run a shell script as the server's user."""
         argv = shell_command(script, *arguments)
@@ -199,28 +201,28 @@ class Repository:
         except FacilityError as problem:
             raise ResourceFailed(str(problem)) from problem
 
-    async def catalog(self, backup: str = "") -> Catalog:
+    async def catalog(self, backup: str = "") -> BackupCatalog:
         """Return the repository's catalog. Given a backup name, return only that backup, with all details."""
         only = (f"--set={backup}",) if backup else ()
         return parse_catalog(
             await self.run(f"--repo={self.number}", "--output=json", "--log-level-console=error", *only, "info")
         )
 
-    async def list_archive(self, database: Database, directory: str = "") -> list[str]:
+    async def list_archive(self, database: StanzaDatabase, directory: str = "") -> list[str]:
         """List a database's archive, or one of its subdirectories, omitting temporary files."""
         names = (await self._read("repo-ls", database, directory)).split()
         return [name for name in names if not name.endswith(".tmp")]
 
-    async def timelines(self, database: Database) -> set[int]:
+    async def timelines(self, database: StanzaDatabase) -> set[int]:
         """Return the timelines of which the archive has any file."""
         names = (database.newest_segment, *await self.list_archive(database))
         return {int(name[:8], 16) for name in names if re.match("[0-9A-F]{8}", name)}
 
-    async def history(self, database: Database, timeline: int) -> TimelineHistory:
+    async def history(self, database: StanzaDatabase, timeline: int) -> TimelineHistory:
         """Read a timeline's history from the WAL archive. It has no ancestors if the history file is missing."""
         return parse_history(timeline, await self._text(database, history_file_name(timeline)) or "")
 
-    async def newest_segment(self, database: Database, history: TimelineHistory) -> tuple[str, float]:
+    async def newest_segment(self, database: StanzaDatabase, history: TimelineHistory) -> tuple[str, float]:
         """Return the newest archived WAL segment of a timeline or its ancestors, and when it was archived."""
         for directory in sorted(await self.list_archive(database), reverse=True):
             if re.fullmatch("[0-9A-F]{16}", directory) and int(directory[:8], 16) in {
@@ -233,7 +235,7 @@ class Repository:
                     return name[:24], max(map(float, re.findall(r'"time":(\d+)', listed)), default=0.0)
         return "", 0.0
 
-    async def writer(self, catalog: Catalog) -> Writer | None:
+    async def read_writer(self, catalog: BackupCatalog) -> RepositoryWriter | None:
         """Read the file that says which resource may write to the repository. Return None if there is none.
 
         Archives of earlier major versions are searched too, because the new one lacks the file just after an upgrade.
@@ -241,20 +243,20 @@ class Repository:
         for database in reversed(catalog.databases):
             if (text := await self._text(database, WRITER_FILE)) is not None:
                 try:
-                    return decode(text.encode(), Writer)
+                    return decode(text.encode(), RepositoryWriter)
                 except CorruptData:
-                    return Writer()
+                    return RepositoryWriter()
         return None
 
     async def put(self, name: str, text: str) -> None:
         """Write a file into the archive of the current database."""
-        result = await self.shell(PUT, self.wrapper, name, text)
+        result = await self.shell(PUT_FILE_SCRIPT, self.wrapper, name, text)
         if result.exit_code != 0:
             raise ResourceFailed(f"{name} cannot be archived: {result.text}")
 
-    async def _text(self, database: Database, name: str) -> str | None:
+    async def _text(self, database: StanzaDatabase, name: str) -> str | None:
         return await self._read("repo-get", database, name) if name in await self.list_archive(database) else None
 
-    async def _read(self, command: str, database: Database, name: str, *options: str) -> str:
+    async def _read(self, command: str, database: StanzaDatabase, name: str, *options: str) -> str:
         path = f"archive/{self._stanza}/{database.archive}/{name}".rstrip("/")
         return await self.run(f"--repo={self.number}", "--log-level-console=error", *options, command, path)

@@ -7,16 +7,16 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget
-from quorate.resources.postgresql.backups.catalog import Backup, Catalog, TimelineHistory
+from quorate.resources.postgresql.backups.catalog import Backup, BackupCatalog, TimelineHistory
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import format_time
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.writer import (
-    TAKE_COMMAND,
-    Writer,
-    is_reader,
-    lacks_backup,
-    last_timeline,
+    TAKE_REPOSITORY_COMMAND,
+    RepositoryWriter,
+    has_other_writer,
+    lacks_newest_backup,
+    max_restore_timeline,
     writer_name,
 )
 from quorate.sdk.resource_type import ResourceFailed
@@ -38,14 +38,14 @@ class RestorePlan(LocalValue, kw_only=True):
 async def plan_restore(repository: Repository, record: BackupRecord, request: DatabaseJobRequest) -> RestorePlan:
     """Plan a restore from the newest backup that can reach the recovery target. Raise ResourceProblem."""
     catalog, target = await repository.catalog(), request.target
-    if lacks_backup(record, catalog) and not target.backup:
+    if lacks_newest_backup(record, catalog) and not target.backup:
         raise ResourceFailed(
             f"the repository on this node lacks the newest backup, {record.backup}; mount the right one, restore on "
             "another node, or name an older backup with --backup"
         )
-    writer = await repository.writer(catalog)
+    writer = await repository.read_writer(catalog)
     is_own = any(one.system_id == request.own_data for one in catalog.databases)
-    last = last_timeline(record, writer, request.own_timeline if is_own else 0)
+    last = max_restore_timeline(record, writer, request.own_timeline if is_own else 0)
     histories = dict[str, tuple[TimelineHistory, int]]()
     for backup in reversed(_candidates(catalog, writer, target)):
         database = backup.database
@@ -57,7 +57,7 @@ async def plan_restore(repository: Repository, record: BackupRecord, request: Da
         if history.contains(backup):
             (detailed,) = (await repository.catalog(backup.info.name)).backups
             ignored = newest if newest > history.timeline and not target.timeline else 0
-            warnings, is_foreign = [*_warnings(record, writer, ignored)], is_reader(record, writer)
+            warnings, is_foreign = [*_warnings(record, writer, ignored)], has_other_writer(record, writer)
             if is_foreign and repository.settings.parameters.get(LOGICAL_WORKERS_SETTING) != "0":
                 warnings.append(
                     "if the original has subscriptions, this instance can take their rows; for a rehearsal, first add "
@@ -82,7 +82,7 @@ async def plan_restore(repository: Repository, record: BackupRecord, request: Da
     raise ResourceFailed("no such backup leads to this timeline; list the backups, and name one with its timeline")
 
 
-def _candidates(catalog: Catalog, writer: Writer | None, target: RestoreTarget) -> list[Backup]:
+def _candidates(catalog: BackupCatalog, writer: RepositoryWriter | None, target: RestoreTarget) -> list[Backup]:
     foreign = writer.foreign_backups if writer is not None and not target.backup else ()
     backups = [one for one in catalog.backups if target.backup in {"", one.info.name} and one.info.name not in foreign]
     if not backups:
@@ -94,11 +94,11 @@ def _candidates(catalog: Catalog, writer: Writer | None, target: RestoreTarget) 
     return [one for one in backups if target.backup or one.database == catalog.databases[-1]]
 
 
-def _warnings(record: BackupRecord, writer: Writer | None, ignored: int) -> Iterator[str]:
-    if is_reader(record, writer):
+def _warnings(record: BackupRecord, writer: RepositoryWriter | None, ignored: int) -> Iterator[str]:
+    if has_other_writer(record, writer):
         yield (
             f"{writer_name(writer)} writes to this repository; that is right for a rehearsal. "
-            f"Only if this database replaces it, run {TAKE_COMMAND}"
+            f"Only if this database replaces it, run {TAKE_REPOSITORY_COMMAND}"
         )
     if ignored:
         yield (

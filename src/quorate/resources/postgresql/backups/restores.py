@@ -15,23 +15,23 @@ from quorate.files.paths import locate_file
 from quorate.model.base import encode, replace
 from quorate.model.resources.database_jobs import AdoptableData, DatabaseJobRequest, RestoreTarget
 from quorate.resources.postgresql.backups.adoption import (
-    WRITE_ORIGIN,
+    WRITE_ORIGIN_SCRIPT,
     DataAdopter,
-    Origin,
+    DataOrigin,
     read_system_id,
     require_renamable,
 )
 from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory
-from quorate.resources.postgresql.backups.disk_space import require_reserve, require_space
-from quorate.resources.postgresql.backups.jobs import cancel
+from quorate.resources.postgresql.backups.disk_space import require_free_space_reserve, require_space
+from quorate.resources.postgresql.backups.jobs import cancel_tasks
 from quorate.resources.postgresql.backups.record import BackupRecord
-from quorate.resources.postgresql.backups.recovery import Recovery
-from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, Repository
+from quorate.resources.postgresql.backups.recovery import PointInTimeRecovery
+from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.backups.restore_plan import RestorePlan, plan_restore
 from quorate.resources.postgresql.config.binaries import find_bindir
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES
-from quorate.resources.postgresql.server.directories import INCOMPLETE_SUFFIX, Directories
+from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES_SCRIPT
+from quorate.resources.postgresql.server.directories import INCOMPLETE_MARKER_SUFFIX, DirectoryManager
 from quorate.resources.postgresql.server.positions import PrimaryState
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import ReplicaPosition
@@ -40,14 +40,14 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 T = TypeVar("T")
 
 SPACE_CHECK_INTERVAL_S: Final = 0.2
-RESTORE_SUFFIX: Final = "restored-"
+RESTORE_DIRECTORY_SUFFIX: Final = "restored-"
 """With the job id appended, the suffix of every directory that a restore creates."""
 
 
-class Restores:
+class RestoreRunner:
     """Runs the restores of one node. All methods raise ResourceProblem."""
 
-    def __init__(self, repository: Repository, directories: Directories, other: DataAdopter) -> None:
+    def __init__(self, repository: Repository, directories: DirectoryManager, other: DataAdopter) -> None:
         self._repository, self._directories, self._other = repository, directories, other
         self._lock = asyncio.Lock()
         self._is_clean = False
@@ -70,8 +70,10 @@ class Restores:
         ):  # the original may have a replica on this node
             if await self._other.run_io(partial(read_system_id, directory)) == backup.database.system_id:
                 await self._other.run_io(partial(_require_tablespaces, directory, backup, other))
-        directories = (_beside(settings, request.id).data_folder, *backup.tablespaces.values())
-        if not await self._other.run_io(lambda: _unfinished(settings)):  # a restore deletes these, then rechecks
+        directories = (_sibling_settings(settings, request.id).data_folder, *backup.tablespaces.values())
+        if not await self._other.run_io(
+            lambda: _unfinished_job_ids(settings)
+        ):  # a restore deletes these, then rechecks
             await self._other.run_io(lambda: require_space(directories, backup.info.size_bytes))
         return restore_plan
 
@@ -82,11 +84,13 @@ class Restores:
         async with self._lock:
             settings = self._repository.settings
             await self._drop_unfinished(settings)
-            restore_plan, there = await self.plan(record, request), _beside(settings, request.id)
+            restore_plan, there = await self.plan(record, request), _sibling_settings(settings, request.id)
             directories = (there.data_folder, there.wal_folder, *restore_plan.backup.tablespaces.values())
             self._is_clean = False
             try:
-                found = await self._run_while_space_left(directories, self._fill(there, restore_plan, request, report))
+                found = await self._run_while_space_left(
+                    directories, self._restore_into(there, restore_plan, request, report)
+                )
             except ResourceProblem:
                 with contextlib.suppress(ResourceProblem):
                     await self._drop_unfinished(settings)
@@ -109,17 +113,17 @@ class Restores:
         task = start_task(work, "restore", raises=ResourceProblem)
         try:
             while not (await asyncio.wait({task}, timeout=SPACE_CHECK_INTERVAL_S))[0]:
-                await self._other.run_io(lambda: require_reserve(directories))
+                await self._other.run_io(lambda: require_free_space_reserve(directories))
             return task.result()
         finally:
-            await cancel(task)
+            await cancel_tasks(task)
 
-    async def _fill(
+    async def _restore_into(
         self, there: Settings, restore_plan: RestorePlan, request: DatabaseJobRequest, report: Callable[[str], None]
     ) -> AdoptableData:
         backup = restore_plan.backup
         tablespaces = {
-            number: f"{re.sub(f'/{RESTORE_SUFFIX}[^/]*$', '', directory)}/{RESTORE_SUFFIX}{request.id}"
+            number: f"{re.sub(f'/{RESTORE_DIRECTORY_SUFFIX}[^/]*$', '', directory)}/{RESTORE_DIRECTORY_SUFFIX}{request.id}"
             for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
@@ -146,10 +150,10 @@ class Restores:
 
     async def _write_origin(self, directory: str, timeline: int) -> None:
         catalog = await self._repository.catalog()
-        writer = await self._repository.writer(catalog)
+        writer = await self._repository.read_writer(catalog)
         archived = [one for database in catalog.databases for one in await self._repository.timelines(database)]
-        origin = Origin(used_timeline=max(timeline, writer.timeline if writer is not None else 0, *archived))
-        result = await self._repository.shell(WRITE_ORIGIN, directory, encode(origin).decode())
+        origin = DataOrigin(used_timeline=max(timeline, writer.timeline if writer is not None else 0, *archived))
+        result = await self._repository.shell(WRITE_ORIGIN_SCRIPT, directory, encode(origin).decode())
         if result.exit_code != 0:
             raise ResourceFailed(f"{directory} cannot be written: {result.text}")
 
@@ -158,7 +162,7 @@ class Restores:
     ) -> ReplicaPosition:
         """Restore a primary's newest backup into the empty data directory. Return the position that was reached."""
         catalog = await self._repository.catalog()
-        writer = await self._repository.writer(catalog)
+        writer = await self._repository.read_writer(catalog)
         if writer is None or writer.id != record.writer or writer.foreign_timeline:
             raise ResourceFailed("the repository may have the WAL of another instance of the database")
         history = TimelineHistory(primary.generation, {} if only_current_timeline else primary.ancestors)
@@ -172,37 +176,38 @@ class Restores:
         done = await recovery.replay_wal(RestoreTarget(), history)
         return ReplicaPosition(primary.system_id, (done.timeline, done.end_lsn))
 
-    async def _recovery(self, settings: Settings, backup: Backup) -> Recovery:
+    async def _recovery(self, settings: Settings, backup: Backup) -> PointInTimeRecovery:
         named = replace(settings, data_folder=f"backup {backup.info.name}")  # for the error message
         programs = await self._other.run_io(lambda: find_bindir(named, backup.info.version))
-        return Recovery(self._repository, settings, programs, backup)
+        return PointInTimeRecovery(self._repository, settings, programs, backup)
 
     async def _drop_unfinished(self, settings: Settings) -> None:
-        for job in await self._other.run_io(lambda: _unfinished(settings)):
-            there = _beside(settings, job)
+        for job in await self._other.run_io(lambda: _unfinished_job_ids(settings)):
+            there = _sibling_settings(settings, job)
             # WAL replay may have linked a tablespace that another data directory uses.
             directories = [
                 directory
                 for directory in await self._directories.mark_incomplete(there)
-                if directory.endswith(RESTORE_SUFFIX + job)
+                if directory.endswith(RESTORE_DIRECTORY_SUFFIX + job)
             ]
-            await self._repository.shell(EMPTY_DIRECTORIES, *directories, timeout_ms=LONG_TIMEOUT_MS)
+            await self._repository.shell(EMPTY_DIRECTORIES_SCRIPT, *directories, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS)
             await self._other.run_io(partial(_remove_empty, directories))
             await self._directories.mark_complete(there)
 
 
-def _unfinished(settings: Settings) -> list[str]:
+def _unfinished_job_ids(settings: Settings) -> list[str]:
     data = Path(settings.data_folder)
-    begin = f"{data.name}.{RESTORE_SUFFIX}"
+    begin = f"{data.name}.{RESTORE_DIRECTORY_SUFFIX}"
     return [
-        note.name.removeprefix(begin).removesuffix(INCOMPLETE_SUFFIX)
-        for note in data.parent.glob(f"{begin}*{INCOMPLETE_SUFFIX}")
+        note.name.removeprefix(begin).removesuffix(INCOMPLETE_MARKER_SUFFIX)
+        for note in data.parent.glob(f"{begin}*{INCOMPLETE_MARKER_SUFFIX}")
     ]
 
 
-def _beside(settings: Settings, job: str) -> Settings:
+def _sibling_settings(settings: Settings, job: str) -> Settings:
     data, log = (
-        directory and f"{directory}.{RESTORE_SUFFIX}{job}" for directory in (settings.data_folder, settings.wal_folder)
+        directory and f"{directory}.{RESTORE_DIRECTORY_SUFFIX}{job}"
+        for directory in (settings.data_folder, settings.wal_folder)
     )
     return replace(settings, data_folder=data, wal_folder=log)
 

@@ -6,14 +6,14 @@ from typing import Final
 
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.backups.writer import lacks_backup
+from quorate.resources.postgresql.backups.writer import lacks_newest_backup
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import ResourceProblem
 
-CHECK_INTERVAL_S: Final = 300.0
+STANDBY_CHECK_INTERVAL_S: Final = 300.0
 
 
-class StandbyCheck:
+class StandbyRepositoryChecker:
     """Checks that this node sees the same backup repository as the primary, with the newest backup in it."""
 
     def __init__(self, repository: Repository) -> None:
@@ -33,12 +33,12 @@ class StandbyCheck:
         fault = await self._fault(record) if record.timeline and not record.only_reads else ""
         self.problem = fault if self._has_failed else ""
         self._verified, self._has_failed = None if fault else record, bool(fault)
-        self._due_s = running_time_s() + CHECK_INTERVAL_S
+        self._due_s = running_time_s() + STANDBY_CHECK_INTERVAL_S
 
     async def _fault(self, record: BackupRecord) -> str:
         try:
             catalog = await self._repository.catalog()
-            writer = await self._repository.writer(catalog)
+            writer = await self._repository.read_writer(catalog)
             if await self._repository.is_read_only():
                 return (
                     f"the user {self._repository.settings.user} cannot write to the repository, so backups would stop "
@@ -46,7 +46,7 @@ class StandbyCheck:
                 )
         except ResourceProblem as problem:
             return f"the repository cannot be read: {problem}"
-        if writer is not None and writer.id == record.writer and not lacks_backup(record, catalog):
+        if writer is not None and writer.id == record.writer and not lacks_newest_backup(record, catalog):
             return ""
         return (
             "the repository is not the one that the primary writes to, so backups would stop after a failover; "

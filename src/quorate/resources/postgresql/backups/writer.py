@@ -6,16 +6,16 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 from quorate.model.text.formatting import printable_text
-from quorate.resources.postgresql.backups.adoption import Origin
-from quorate.resources.postgresql.backups.catalog import Catalog
+from quorate.resources.postgresql.backups.adoption import DataOrigin
+from quorate.resources.postgresql.backups.catalog import BackupCatalog
 from quorate.resources.postgresql.backups.record import BackupRecord
 
 WRITER_FILE: Final = "quorate.writer"
-"""The file in the archive that holds the `Writer`."""
-TAKE_COMMAND: Final = "`quorate postgresql take-repository GROUP`"
+"""The file in the archive that holds the `RepositoryWriter`."""
+TAKE_REPOSITORY_COMMAND: Final = "`quorate postgresql take-repository GROUP`"
 
 
-class Writer(Value, frozen=True, kw_only=True):
+class RepositoryWriter(Value, frozen=True, kw_only=True):
     """Identifies the one PostgreSQL resource that may write to a pgBackRest repository. Stored in its archive."""
 
     id: str = ""
@@ -23,31 +23,31 @@ class Writer(Value, frozen=True, kw_only=True):
     name: str = "an unknown resource"
     timeline: int = 0
     """The writing resource's newest timeline. It is recorded before any WAL of this timeline is archived."""
-    origin: Origin = Origin()
+    origin: DataOrigin = DataOrigin()
     foreign_timeline: int = 0
     """The highest timeline that a diverged copy of the database has archived, which version 1.0.0 allowed."""
     foreign_backups: tuple[str, ...] = ()
 
 
-def writer_name(writer: Writer | None) -> str:
+def writer_name(writer: RepositoryWriter | None) -> str:
     """Return a printable name for the resource that writes to the backup repository, for use in messages."""
     return printable_text(writer.name)[:100] if writer is not None else "perhaps another resource"
 
 
-def is_own_database(catalog: Catalog, system_id: str, origin: Origin) -> bool:
+def stanza_matches_database(catalog: BackupCatalog, system_id: str, origin: DataOrigin) -> bool:
     """Return True if the pgBackRest stanza is empty, or holds this database or one that it has replaced."""
     return not catalog.databases or catalog.databases[-1].system_id in {system_id, *origin.given_up}
 
 
 def repository_access(
-    record: BackupRecord, writer: Writer | None, catalog: Catalog, system_id: str, origin: Origin
+    record: BackupRecord, writer: RepositoryWriter | None, catalog: BackupCatalog, system_id: str, origin: DataOrigin
 ) -> Literal["write", "read", "missing"]:
     """Return whether a primary may `write` to a backup repository, or only `read` it.
 
     Return `missing` if it is not the repository that holds the resource's earlier backups, such as an unmounted share.
     """
     known = {one.system_id for one in catalog.databases}
-    if not is_own_database(catalog, system_id, origin) or (writer is not None and not writer.id):
+    if not stanza_matches_database(catalog, system_id, origin) or (writer is not None and not writer.id):
         # A reader discards its WAL. So a writer becomes a reader only if another resource has taken over this database.
         is_taken = system_id in known and writer is not None and writer.id not in {"", record.writer}
         return "missing" if record.timeline and not record.only_reads and not is_taken else "read"
@@ -58,29 +58,29 @@ def repository_access(
     if record.timeline:
         return "write" if any(one.info.name == record.backup for one in catalog.backups) else "missing"
     # Version 1.0.0 recorded no writer. A resource that started with adopted data got them from the repository.
-    began_here = origin == Origin() or (bool(origin.given_up) and known.issuperset(origin.given_up))
+    began_here = origin == DataOrigin() or (bool(origin.given_up) and known.issuperset(origin.given_up))
     is_used = bool(catalog.backups) or any(one.newest_segment for one in catalog.databases)  # repo2 gets only WAL
     return "read" if is_used and not began_here else "write"
 
 
-def is_reader(record: BackupRecord, writer: Writer | None) -> bool:
+def has_other_writer(record: BackupRecord, writer: RepositoryWriter | None) -> bool:
     """Return True if another resource is known to write to the repository."""
     return writer.id != record.writer if writer is not None else record.only_reads
 
 
-def last_timeline(record: BackupRecord, writer: Writer | None, cluster_timeline: int) -> int:
+def max_restore_timeline(record: BackupRecord, writer: RepositoryWriter | None, cluster_timeline: int) -> int:
     """Return the highest timeline that a restore may follow by default, or 0 if it is unknown.
 
     `cluster_timeline` is the replicas' timeline. It can exceed the recorded ones if the primary runs Quorate 1.0.0.
     """
     recorded = writer.timeline if writer is not None else 0
-    if is_reader(record, writer):
+    if has_other_writer(record, writer):
         return record.timeline or recorded
     if writer is not None and writer.foreign_timeline:
         return recorded
     return max(record.timeline, recorded, cluster_timeline)
 
 
-def lacks_backup(record: BackupRecord, catalog: Catalog) -> bool:
+def lacks_newest_backup(record: BackupRecord, catalog: BackupCatalog) -> bool:
     """Return True if the repository has neither the newest backup that the cluster has recorded nor a later one."""
     return bool(record.backup) and all(one.info.ended_s < record.backup_s for one in catalog.backups)

@@ -7,9 +7,9 @@ from typing import Final
 
 from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
 
-ARCHIVE_SCRIPT: Final = "pgbackrest-archive"
+ARCHIVE_SCRIPT_NAME: Final = "pgbackrest-archive"
 """The name of the archive script. pgBackRest refuses to back up unless `archive_command` contains `pgbackrest`."""
-PROGRAM_PATH: Final = "/usr/local/bin:/usr/bin:/bin"
+PGBACKREST_SEARCH_PATH: Final = "/usr/local/bin:/usr/bin:/bin"
 """The search path for pgBackRest, if it is not in PostgreSQL's bindir."""
 
 BACKUP_PROPERTIES: Final = (
@@ -67,7 +67,7 @@ def split_options(entries: Collection[str]) -> list[tuple[str, str]]:
     return [(name.strip(), value.strip()) for name, _, value in (entry.partition("=") for entry in entries)]
 
 
-def local_repository(options: Mapping[str, str]) -> str:
+def local_repository_path(options: Mapping[str, str]) -> str:
     """Return the directory of the first repository, or "" if the repository is remote."""
     is_local = options.get("repo1-type", "posix") in {"posix", "cifs"} and "repo1-host" not in options
     return options.get("repo1-path", "/var/lib/pgbackrest") if is_local else ""
@@ -76,7 +76,7 @@ def local_repository(options: Mapping[str, str]) -> str:
 def archive_settings(backup_options: Collection[str], given: Collection[str], directory: str) -> dict[str, str]:
     """Return PostgreSQL's default WAL archiving settings. `given` names those that the administrator has set."""
     if backup_options:
-        command = f"/bin/sh {directory}/{ARCHIVE_SCRIPT} %p %f"
+        command = f"/bin/sh {directory}/{ARCHIVE_SCRIPT_NAME} %p %f"
         return {"archive_mode": "on", "archive_command": command, "archive_timeout": "60s"}
     # After backups were turned off, `archive_mode` stays on until a restart. Without a command, the disk would fill.
     return {} if any(name.lower().startswith("archive_") for name in given) else {"archive_command": "/bin/true"}

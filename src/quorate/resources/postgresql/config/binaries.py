@@ -14,14 +14,14 @@ BINDIR_PATTERNS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/lo
 """The bindirs of Debian and Ubuntu, PGDG's RHEL packages, a source build, and RHEL itself."""
 
 
-class NoBinaries(Exception):
+class BinariesNotFound(Exception):
     """Raised if no installed PostgreSQL version can use the data. The message says what to do."""
 
 
 def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
     """Return the bindir of the data directory's major version, or of the newest one if `data_version` is "".
 
-    So installing a newer PostgreSQL does not affect an existing database. Raises NoBinaries.
+    So installing a newer PostgreSQL does not affect an existing database. Raises BinariesNotFound.
     """
     directories = [Path(settings.program_folder)] if settings.program_folder else _usual_directories(root)
     installed = {_version_in(directory): directory for directory in reversed(directories)}
@@ -34,11 +34,11 @@ def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -
         f"PostgreSQL {SUPPORTED_VERSIONS[0]} to {SUPPORTED_VERSIONS[-1]}",
     )
     if not data_version:
-        raise NoBinaries(f"{where} has none of {supported}; install it, or set program_folder")
+        raise BinariesNotFound(f"{where} has none of {supported}; install it, or set program_folder")
     has = f"{settings.data_folder} has data of PostgreSQL {data_version}"
     if data_version in SUPPORTED_VERSIONS:
-        raise NoBinaries(f"{has}, but {where} does not have this version; install it, or set program_folder")
-    raise NoBinaries(
+        raise BinariesNotFound(f"{has}, but {where} does not have this version; install it, or set program_folder")
+    raise BinariesNotFound(
         f"{has}, but this type needs {supported}; upgrade them with pg_upgrade, or set another data_folder"
     )
 

@@ -14,9 +14,9 @@ from quorate.model.base import LocalValue
 from quorate.resources.postgresql.config.backup_properties import archive_settings
 from quorate.resources.postgresql.config.managed_settings import (
     FIXED_SETTINGS,
-    LOCAL_SESSION,
-    RECEIVER_SESSION,
+    LOCAL_SESSION_SETTINGS,
     SESSION_SETTINGS,
+    WAL_RECEIVER_SETTINGS,
 )
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.config.tls import (
@@ -24,20 +24,20 @@ from quorate.resources.postgresql.config.tls import (
     HBA_METHODS,
     RECEIVER_CERTIFICATE_FILE,
     AuthMethod,
-    Login,
-    client_values,
+    ReplicationLogin,
+    client_tls_parameters,
 )
 from quorate.sdk.replicated_type import Replica
 
 REPLICATION_ROLE: Final = "quorate_replication"
 """The database role with which replicas connect to the primary."""
-COPY_APPLICATION_NAME: Final = "quorate-copy"
+REBUILD_APPLICATION_NAME: Final = "quorate-copy"
 """The `application_name` with which a replica queries the primary or copies its data. No node can have this name."""
 STANDBY_NAME_PREFIX: Final = "quorate:"
 """The prefix of a standby's `application_name`. No node name can start with it.
 
 PostgreSQL identifies a synchronous standby by this name alone, and backup tools are often named after a node."""
-_NAME_BYTES: Final = 63
+_MAX_APPLICATION_NAME_BYTES: Final = 63
 """PostgreSQL truncates `application_name` to this length."""
 SLOT_PREFIX: Final = "quorate_"
 """The name prefix of a standby's replication slot on the primary."""
@@ -55,7 +55,7 @@ PASSFILE: Final = "password"
 
 REPLICATION_PARAMETERS: Final = ("quorate.setting", "synchronous_standby_names", "primary_conninfo")
 """The parameters in the file `REPLICATION_CONF`."""
-NO_STANDBY: Final = '"no standby"'
+NONEXISTENT_STANDBY_NAME: Final = '"no standby"'
 """A value of `synchronous_standby_names` that blocks all commits, because no node can have this name."""
 
 _DEFAULTS: Final = {
@@ -80,10 +80,10 @@ class ReplicationConfig(LocalValue, kw_only=True):
     """
 
     number: int = 0
-    sync_standby_names: str = NO_STANDBY
+    sync_standby_names: str = NONEXISTENT_STANDBY_NAME
     """The value of `synchronous_standby_names`."""
     primary: Replica | None = None
-    login: Login | None = None
+    login: ReplicationLogin | None = None
     """The credentials with which the replica connects to `primary`."""
     admits_clients: bool = False
     syncs_slots: bool = False
@@ -94,7 +94,7 @@ class ReplicationConfig(LocalValue, kw_only=True):
 
 def standby_name(node: str) -> str:
     """Return the `application_name` with which a node's standby streams WAL."""
-    return name if len(name := STANDBY_NAME_PREFIX + node) <= _NAME_BYTES else node
+    return name if len(name := STANDBY_NAME_PREFIX + node) <= _MAX_APPLICATION_NAME_BYTES else node
 
 
 def sync_standby_names(standbys: tuple[str, ...], num_sync: int) -> str:
@@ -111,13 +111,13 @@ def slot_name(node: str) -> str:
     return SLOT_PREFIX + plain + (f"_{hashlib.sha256(node.encode()).hexdigest()[:8]}" if plain != node else "")
 
 
-def fixed_values(settings: Settings, *, syncs_slots: bool) -> dict[str, str]:
+def command_line_settings(settings: Settings, *, syncs_slots: bool) -> dict[str, str]:
     """Return the settings for the server's command line, where ALTER SYSTEM cannot override them."""
     level = {"wal_level": "logical" if settings.logical_replication else "replica"}
     return FIXED_SETTINGS | level | ({"hot_standby_feedback": "on"} if syncs_slots else {})
 
 
-def main_file(settings: Settings, directory: str, wal_disk_bytes: int, version: str) -> str:
+def render_postgresql_conf(settings: Settings, directory: str, wal_disk_bytes: int, version: str) -> str:
     """Return the contents of `postgresql.conf`. `directory` is the configuration directory."""
     values = {
         **_DEFAULTS,
@@ -125,7 +125,7 @@ def main_file(settings: Settings, directory: str, wal_disk_bytes: int, version: 
         **({"allow_alter_system": "off"} if version >= "17" else {}),  # it could empty synchronous_standby_names
         **archive_settings(settings.backup_options, settings.parameters, directory),
         **settings.parameters,
-        **fixed_values(settings, syncs_slots=False),
+        **command_line_settings(settings, syncs_slots=False),
         # Without this, standbys of versions 1.0 and 1.1 use their bare node names.
         "quorate.name_prefix": STANDBY_NAME_PREFIX,
         "hba_file": f"{directory}/{HBA_CONF}",
@@ -135,25 +135,29 @@ def main_file(settings: Settings, directory: str, wal_disk_bytes: int, version: 
         "port": str(settings.port),
         "shared_preload_libraries": ", ".join(settings.preload),
     }
-    return f"{setting_lines(values)}include '{REPLICATION_CONF}'\n"
+    return f"{render_settings(values)}include '{REPLICATION_CONF}'\n"
 
 
-def setting_lines(values: Mapping[str, str]) -> str:
+def render_settings(values: Mapping[str, str]) -> str:
     """Return settings as lines of a configuration file."""
     return "".join(f"{name} = {_quoted(value)}\n" for name, value in values.items())
 
 
-def replication_file(setting: ReplicationConfig, settings: Settings, directory: str, node: str) -> str:
+def render_replication_conf(setting: ReplicationConfig, settings: Settings, directory: str, node: str) -> str:
     """Return the contents of `replication.conf`, which names the primary and the synchronous standbys."""
-    values = dict(zip(REPLICATION_PARAMETERS, replication_values(setting, settings, directory, node), strict=True))
+    values = dict(
+        zip(REPLICATION_PARAMETERS, replication_parameter_values(setting, settings, directory, node), strict=True)
+    )
     if setting.syncs_slots and setting.primary is not None:
         values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
     if setting.standby_slots:
         values["synchronized_standby_slots"] = ", ".join(setting.standby_slots)
-    return setting_lines(values)
+    return render_settings(values)
 
 
-def replication_values(setting: ReplicationConfig, settings: Settings, directory: str, node: str) -> tuple[str, ...]:
+def replication_parameter_values(
+    setting: ReplicationConfig, settings: Settings, directory: str, node: str
+) -> tuple[str, ...]:
     """Return the value of each parameter in `REPLICATION_PARAMETERS`."""
     primary, login = setting.primary, setting.login
     name = standby_name(node)
@@ -161,7 +165,7 @@ def replication_values(setting: ReplicationConfig, settings: Settings, directory
     return str(setting.number), setting.sync_standby_names, source
 
 
-def hba_file(settings: Settings, auth_method: AuthMethod, *, admits_clients: bool) -> str:
+def render_hba_conf(settings: Settings, auth_method: AuthMethod, *, admits_clients: bool) -> str:
     """Return the contents of `pg_hba.conf`. Without `admits_clients`, only the resource and replicas can log in."""
     kind, method = HBA_METHODS[auth_method]
     lines = [
@@ -174,39 +178,43 @@ def hba_file(settings: Settings, auth_method: AuthMethod, *, admits_clients: boo
     return "\n".join((*lines, ""))
 
 
-def ident_file(settings: Settings) -> str:
+def render_ident_conf(settings: Settings) -> str:
     """Return the contents of `pg_ident.conf`. The resource host runs as root, and logs in as the superuser."""
     own = (f"{IDENT_MAP} {user} {settings.user}" for user in sorted({"root", settings.user}))
     return "".join(f"{line}\n" for line in (*own, *settings.ident))
 
 
-def password_file(password: str) -> str:
+def render_passfile(password: str) -> str:
     """Return the contents of the `passfile` with the replication password."""
     return f"*:*:*:{REPLICATION_ROLE}:{password}\n"
 
 
-def remote_conninfo(primary: Replica, login: Login, settings: Settings, directory: str, *, password: str = "") -> str:
+def remote_conninfo(
+    primary: Replica, login: ReplicationLogin, settings: Settings, directory: str, *, password: str = ""
+) -> str:
     """Return the conninfo string with which a program queries another replica or copies its data.
 
     Every user can see a program's arguments. So pass a program's password in PGPASSWORD, not in `password`.
     """
-    own = {"application_name": COPY_APPLICATION_NAME, **_KEEPALIVE, **({"password": password} if password else {})}
+    own = {"application_name": REBUILD_APPLICATION_NAME, **_KEEPALIVE, **({"password": password} if password else {})}
     return _conninfo(
-        _primary_parameters(primary, settings, directory) | client_values(login, directory, CERTIFICATE_FILE) | own,
+        _primary_parameters(primary, settings, directory)
+        | client_tls_parameters(login, directory, CERTIFICATE_FILE)
+        | own,
         SESSION_SETTINGS,
     )
 
 
-def _receiver_conninfo(primary: Replica, login: Login, settings: Settings, directory: str, name: str) -> str:
+def _receiver_conninfo(primary: Replica, login: ReplicationLogin, settings: Settings, directory: str, name: str) -> str:
     # The issuer is included only to change this string. That makes the WAL receiver reconnect before its previous
     # certificate is rejected.
     own = {"application_name": name, "fallback_application_name": login.issuer}
     values = (
         _primary_parameters(primary, settings, directory)
-        | client_values(login, directory, RECEIVER_CERTIFICATE_FILE)
+        | client_tls_parameters(login, directory, RECEIVER_CERTIFICATE_FILE)
         | own
     )
-    return _conninfo(values, RECEIVER_SESSION)
+    return _conninfo(values, WAL_RECEIVER_SETTINGS)
 
 
 def _primary_parameters(primary: Replica, settings: Settings, directory: str) -> dict[str, str]:
@@ -230,7 +238,7 @@ def local_conninfo(settings: Settings, directory: str) -> str:
         "requirepeer": settings.user,  # this user could symlink the socket to a server that trusts root
         "password": "none",  # otherwise libpq sends a password from root's .pgpass to any server that requests one
     }
-    return _conninfo(values, LOCAL_SESSION)
+    return _conninfo(values, LOCAL_SESSION_SETTINGS)
 
 
 def _conninfo(values: Mapping[str, str], session: Mapping[str, str]) -> str:

@@ -42,10 +42,12 @@ SESSION_SETTINGS: Final = {
     "statement_timeout": "0",
 }
 """The settings of all the resource's sessions, including remote ones. They override defaults that users have set."""
-RECEIVER_SESSION: Final = {name: SESSION_SETTINGS[name] for name in ("client_encoding", "idle_session_timeout", "role")}
+WAL_RECEIVER_SETTINGS: Final = {
+    name: SESSION_SETTINGS[name] for name in ("client_encoding", "idle_session_timeout", "role")
+}
 """The settings of the WAL receiver's session. They are few, because it cannot run SQL, and because PostgreSQL
 silently truncates `primary_conninfo` to 1023 bytes."""
-LOCAL_SESSION: Final = SESSION_SETTINGS | {
+LOCAL_SESSION_SETTINGS: Final = SESSION_SETTINGS | {
     "client_min_messages": "error",
     "lc_messages": "C",
     "local_preload_libraries": "",

@@ -11,10 +11,10 @@ from quorate.model.resources.database_jobs import POSTGRESQL_DATA_DIRECTORY
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.existing_data import TAKE_OVER
+from quorate.resources.existing_data import TAKE_OVER_PROPERTY
 from quorate.resources.postgresql.config.backup_properties import BACKUP_PROPERTIES
 from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
-from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
+from quorate.resources.shared_properties import LISTEN_ADDRESSES_PROPERTY, ms_property, port_property
 
 _AT_ONCE: Final = ApplyTime.AT_ONCE
 """The type itself reloads such a property, or reports it as pending a restart of each replica."""
@@ -68,9 +68,9 @@ MANIFEST: Final = Manifest(
             words="additional options of initdb, with which a new database is created",
             takes_effect=_AT_ONCE,
         ),
-        TAKE_OVER,
+        TAKE_OVER_PROPERTY,
         port_property(5432, "TCP port of the database, the same on all nodes"),
-        replace(LISTEN_ADDRESSES, takes_effect=_AT_ONCE),
+        replace(LISTEN_ADDRESSES_PROPERTY, takes_effect=_AT_ONCE),
         PropertyDefinition(
             name="access",
             kind=PropertyKind.STRINGS,

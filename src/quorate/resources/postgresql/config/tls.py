@@ -25,7 +25,7 @@ RECEIVER_CERTIFICATE_FILE: Final = "receiver.pem"
 """The file with the WAL receiver's certificate and key. It is empty while the replica has no primary."""
 MERGED_CA_FILE: Final = "socket/authorities.pem"
 """The file that merges `CA_FILE` with the administrator's CAs. The server's user writes it."""
-RESTART_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
+TLS_SETTINGS_NEEDING_RESTART: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
 """The administrator's settings that determine how replicas authenticate. Changing them needs a restart."""
 
 AuthMethod = Literal["certificate", "bound password"]
@@ -41,7 +41,7 @@ HBA_METHODS: Final[Mapping[AuthMethod, tuple[str, str]]] = {
 """The connection type and method in `pg_hba.conf` for each authentication method."""
 
 
-class Login(LocalValue):
+class ReplicationLogin(LocalValue):
     """The method and password with which a replica logs in to another, and the CA (`issuer`) of its certificate."""
 
     method: AuthMethod
@@ -61,14 +61,14 @@ def custom_tls_files(settings: Settings) -> dict[str, str]:
     return files
 
 
-def server_values(settings: Settings, directory: str) -> dict[str, str]:
+def server_tls_settings(settings: Settings, directory: str) -> dict[str, str]:
     """Return the TLS settings. They are on the server's command line, so ALTER SYSTEM cannot override them."""
     own, given = f"{directory}/{CERTIFICATE_FILE}", custom_tls_files(settings)
     ca_file = f"{directory}/{MERGED_CA_FILE if 'ssl_ca_file' in given else CA_FILE}"
     return {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own, **given, "ssl_ca_file": ca_file}
 
 
-def client_values(login: Login, directory: str, certificate: str) -> dict[str, str]:
+def client_tls_parameters(login: ReplicationLogin, directory: str, certificate: str) -> dict[str, str]:
     """Return libpq's TLS parameters. All files are named, so that libpq uses none from the home directory."""
     own, ca_file, nothing = f"{directory}/{certificate}", f"{directory}/{CA_FILE}", f"{directory}/none"
     values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": ca_file}

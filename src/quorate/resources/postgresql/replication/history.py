@@ -15,9 +15,9 @@ from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-MAX_REJECTIONS: Final = 3
+MAX_ARCHIVE_REJECTIONS: Final = 3
 """If the archive rejects a file this often while accepting others, it is assumed to have that file already."""
-OFFER: Final = read_script(__file__, "offer-history")
+QUEUE_HISTORY_FILE_SCRIPT: Final = read_script(__file__, "offer-history")
 
 
 def history_file_name(timeline: int) -> str:
@@ -25,7 +25,7 @@ def history_file_name(timeline: int) -> str:
     return f"{timeline:08X}.history"
 
 
-def earlier_history(history: str, timeline: int) -> str:
+def derive_history_file(history: str, timeline: int) -> str:
     """Derive the history file of an earlier timeline from that of the current one.
 
     For an ancestor, this is its real history. Any other timeline becomes an empty branch.
@@ -48,11 +48,11 @@ class HistoryArchiver:
         self._refusals = Counter[int]()
         self._is_done = False
 
-    async def step(self) -> None:
+    async def poll(self) -> None:
         """Queue missing history files for archiving, and check on earlier ones. Raise QueryFailed, ResourceFailed."""
         if self._is_done:
             return
-        rows = await self._server.query(statements.archiver_status(history_file_name(self._generation)))
+        rows = await self._server.query(statements.archiver_status_query(history_file_name(self._generation)))
         if not rows:  # only a restart turns archiving on
             self._is_done = True
             return
@@ -75,27 +75,29 @@ class HistoryArchiver:
                 await self._withdraw(timeline, int(archived))
         if self._missing:
             return
-        await self._server.query(statements.record_archived(self._generation))
+        await self._server.query(statements.record_archived_timeline_sql(self._generation))
         self._is_done = True
 
     async def _offer(self, timeline: int, history: str, *, is_marked: bool) -> None:
         if not is_marked:
-            directory, text = self._server.settings.data_folder, earlier_history(history, timeline)
-            result = await self._server.run(*shell_command(OFFER, directory, history_file_name(timeline), text))
+            directory, text = self._server.settings.data_folder, derive_history_file(history, timeline)
+            result = await self._server.run(
+                *shell_command(QUEUE_HISTORY_FILE_SCRIPT, directory, history_file_name(timeline), text)
+            )
             if result.exit_code != 0:
                 raise ResourceFailed(f"{history_file_name(timeline)} cannot be prepared for the archive: {result.text}")
-            await self._server.query(statements.RELOAD)  # otherwise the archiver sleeps for up to a minute
+            await self._server.query(statements.RELOAD_SQL)  # otherwise the archiver sleeps for up to a minute
 
     async def _withdraw(self, timeline: int, archived: int) -> None:
         """Withdraw a file from the queue. Otherwise the archiver would retry it forever, and archive nothing else."""
         assert self._missing is not None
         name, directory = history_file_name(timeline), self._server.settings.data_folder
         await self._server.run("/bin/rm", "-f", f"{directory}/pg_wal/archive_status/{name}.ready")
-        await self._server.query(statements.RELOAD)
+        await self._server.query(statements.RELOAD_SQL)
         del self._offered_at[timeline]
         self._refused_at[timeline] = archived
         self._refusals[timeline] += 1
-        if self._refusals[timeline] >= MAX_REJECTIONS:
+        if self._refusals[timeline] >= MAX_ARCHIVE_REJECTIONS:
             self._missing.remove(timeline)
             self._context.log(
                 f"the archive takes other files, but refuses {name}; check that it has this file already, because a "

@@ -6,17 +6,17 @@ from typing import Final
 
 from quorate.resources.existing_data import no_data_error
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES
-from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES_SCRIPT
+from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-SEGMENT_MIB: Final = "4"
+WAL_SEGMENT_SIZE_MIB: Final = "4"
 """The WAL segment size. A promotion copies the newest segment, which takes 0.1 s at the default 16 MiB."""
 
 
-async def create_database(context: Context, folders: Directories, server: Server) -> None:
+async def create_database(context: Context, folders: DirectoryManager, server: Server) -> None:
     """Run initdb in a data directory that has no database. Raise CannotComeOnlineHere or ResourceFailed."""
     settings = server.settings
     if settings.take_over and not await folders.has_database(settings):
@@ -24,8 +24,8 @@ async def create_database(context: Context, folders: Directories, server: Server
     was_interrupted = not (await folders.inspect(settings)).is_complete
     directories = await folders.mark_incomplete(settings)
     if was_interrupted:
-        await server.run(*shell_command(EMPTY_DIRECTORIES, *directories))
-    usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", SEGMENT_MIB)
+        await server.run(*shell_command(EMPTY_DIRECTORIES_SCRIPT, *directories))
+    usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", WAL_SEGMENT_SIZE_MIB)
     log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
     fixed = ("--pgdata", settings.data_folder, "--username", settings.user, *log)
     step = server.run("initdb", *usual, *settings.initdb_options, *fixed, limit_ms=600_000)  # the last option wins

@@ -9,13 +9,13 @@ from typing import Final
 from quorate.model.resources.replication import Lag
 from quorate.resources.postgresql.server.positions import WalStatus
 
-MAX_SAMPLES: Final = 2000
-CONNECT_STALL_S: Final = 10.0
+MAX_LSN_SAMPLES: Final = 2000
+CONNECT_STALL_TIMEOUT_S: Final = 10.0
 """A standby counts as stalled if it has neither held a connection nor replayed WAL for this long."""
-REPLAY_STALL_S: Final = 45.0
+REPLAY_STALL_TIMEOUT_S: Final = 45.0
 """A streaming standby is stalled after this long without replay progress. By default, a read query may delay replay
 for 30 s."""
-REBUILD_AFTER_S: Final = 120.0
+REBUILD_AFTER_STALL_S: Final = 120.0
 """A standby is rebuilt if it cannot use the WAL of a responsive primary for this long."""
 
 
@@ -34,8 +34,8 @@ class LagTracker:
         self._applied.update(applied)
         if not self._samples or self._samples[-1][0] < end:
             self._samples.append((end, now_s))
-        if len(self._samples) > MAX_SAMPLES:  # old samples need less resolution
-            del self._samples[1 : MAX_SAMPLES // 2 : 2]
+        if len(self._samples) > MAX_LSN_SAMPLES:  # old samples need less resolution
+            del self._samples[1 : MAX_LSN_SAMPLES // 2 : 2]
         self.by_node = {node: self._lag(lsn, end, now_s) for node, lsn in self._applied.items()}
 
     def _lag(self, applied: int, end: int, now_s: float) -> Lag:
@@ -70,11 +70,11 @@ class StallDetector:
         """
         if primary_problem or self._is_connected or self._last is None or self._last.replay in {"paused", "blocked"}:
             self._excused_s = now_s
-        return now_s - max(self._worked_s, self._excused_s) >= REBUILD_AFTER_S
+        return now_s - max(self._worked_s, self._excused_s) >= REBUILD_AFTER_STALL_S
 
     def reason(self, primary_problem: str, now_s: float) -> str:
         """Return why the standby is stalled, or "" if it is not. `primary_problem` is any error from the primary."""
-        if now_s - self._worked_s < (REPLAY_STALL_S if self._is_connected else CONNECT_STALL_S):
+        if now_s - self._worked_s < (REPLAY_STALL_TIMEOUT_S if self._is_connected else CONNECT_STALL_TIMEOUT_S):
             return ""
         if self._last is None:  # sealed until the primary responds, or still replaying its own WAL
             return primary_problem

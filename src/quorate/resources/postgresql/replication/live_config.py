@@ -11,47 +11,47 @@ from quorate.resources.postgresql.config.configuration import (
     HBA_CONF,
     IDENT_CONF,
     MAIN_CONF,
-    NO_STANDBY,
+    NONEXISTENT_STANDBY_NAME,
     PASSFILE,
     REPLICATION_CONF,
     ReplicationConfig,
-    hba_file,
-    ident_file,
-    main_file,
-    password_file,
-    replication_file,
-    replication_values,
+    render_hba_conf,
+    render_ident_conf,
+    render_passfile,
+    render_postgresql_conf,
+    render_replication_conf,
+    replication_parameter_values,
 )
 from quorate.resources.postgresql.config.tls import CA_FILE, CERTIFICATE_FILE, RECEIVER_CERTIFICATE_FILE
-from quorate.resources.postgresql.replication.logins import Logins
-from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.replication.logins import LoginManager
+from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
-from quorate.resources.postgresql.server.session import QueryFailed, QueryRefused
+from quorate.resources.postgresql.server.session import QueryFailed, QueryRejected
 from quorate.resources.postgresql.server.statements import (
-    AWAIT_NO_SYNC_SENDERS,
-    COMMIT,
-    ENABLE_SYNC_WAIT,
-    FLUSH_LSN,
-    LOADED_SETTINGS,
-    NO_TRANSACTION_TIMEOUT,
-    OVERRIDES,
-    RELOAD,
+    ALTER_SYSTEM_OVERRIDES_QUERY,
+    AWAIT_NO_SYNC_STANDBYS_SQL,
+    DUMMY_COMMIT_SQL,
+    ENABLE_SYNC_WAIT_SQL,
+    FLUSH_LSN_QUERY,
+    LOADED_SETTINGS_QUERY,
+    NO_TRANSACTION_TIMEOUT_SQL,
+    RELOAD_SQL,
     SYNC_WAIT_WARNING,
-    terminate_untrusted_replicas,
+    terminate_untrusted_replicas_sql,
 )
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-TIMEOUT_S: Final = 20.0
-INTERVAL_S: Final = 0.001
-REMOVE_SETTING: Final = read_script(__file__, "remove-setting")
+APPLY_TIMEOUT_S: Final = 20.0
+RELOAD_POLL_INTERVAL_S: Final = 0.001
+REMOVE_SETTING_SCRIPT: Final = read_script(__file__, "remove-setting")
 
 
-class LiveConfig:
+class LiveConfigManager:
     """Tracks the replication configuration that the server uses, and writes its files."""
 
-    def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
+    def __init__(self, context: Context, directories: DirectoryManager, server: Server, logins: LoginManager) -> None:
         self.current = ReplicationConfig()
         self.was_overridden = False
         """True if `check` has found that the running server used a different configuration."""
@@ -93,25 +93,25 @@ class LiveConfig:
 
     async def _write_properties(self) -> None:
         settings = self._server.settings
-        main = main_file(
+        main = render_postgresql_conf(
             settings,
             str(self._directories.run),
             await self._directories.wal_disk_bytes(settings),
             self._directories.version,
         )
-        await self._write_changes({MAIN_CONF: main, IDENT_CONF: ident_file(settings)})
+        await self._write_changes({MAIN_CONF: main, IDENT_CONF: render_ident_conf(settings)})
 
     async def load(self, setting: ReplicationConfig) -> None:
         """Make the server use a configuration. Raise QueryFailed, or ResourceFailed if it does not reload."""
         self.current, self._is_loaded = replace(setting, number=self.current.number + 1), False
         await self._write_changes()
         await self._remove_overrides()
-        await self._server.query(RELOAD)
-        deadline_s = asyncio.get_running_loop().time() + TIMEOUT_S
-        while (loaded := (await self._server.query(LOADED_SETTINGS))[0])[0] != str(self.current.number):
+        await self._server.query(RELOAD_SQL)
+        deadline_s = asyncio.get_running_loop().time() + APPLY_TIMEOUT_S
+        while (loaded := (await self._server.query(LOADED_SETTINGS_QUERY))[0])[0] != str(self.current.number):
             if asyncio.get_running_loop().time() > deadline_s:
                 raise ResourceFailed("PostgreSQL does not load its configuration; the cluster log has its messages")
-            await asyncio.sleep(INTERVAL_S)
+            await asyncio.sleep(RELOAD_POLL_INTERVAL_S)
         if loaded != self._values():
             self.was_overridden = True
             raise QueryFailed("somebody has just changed the replication settings with ALTER SYSTEM")
@@ -123,19 +123,21 @@ class LiveConfig:
         Raise QueryFailed.
         """
         await self._remove_overrides()
-        if self._is_loaded and await self._server.query(LOADED_SETTINGS) != [self._values()]:
+        if self._is_loaded and await self._server.query(LOADED_SETTINGS_QUERY) != [self._values()]:
             self._is_loaded, self.was_overridden = False, True
 
     async def _remove_overrides(self) -> None:
-        for (name,) in await self._server.query(OVERRIDES):
+        for (name,) in await self._server.query(ALTER_SYSTEM_OVERRIDES_QUERY):
             self._context.log(f"undoing ALTER SYSTEM SET {name}, because the cluster decides about it", level="warning")
             try:
                 await self._server.query(f"ALTER SYSTEM RESET {name}")
-            except QueryRefused:  # ALTER SYSTEM is disabled, so its file was edited by hand
-                await self._server.run(*shell_command(REMOVE_SETTING, self._server.settings.data_folder, name))
+            except QueryRejected:  # ALTER SYSTEM is disabled, so its file was edited by hand
+                await self._server.run(*shell_command(REMOVE_SETTING_SCRIPT, self._server.settings.data_folder, name))
 
     def _values(self) -> tuple[str, ...]:
-        return replication_values(self.current, self._server.settings, str(self._directories.run), self._context.node)
+        return replication_parameter_values(
+            self.current, self._server.settings, str(self._directories.run), self._context.node
+        )
 
     async def write_credentials(self) -> None:
         """Write the current credentials for the next login to the primary. A replica without a primary gets none."""
@@ -145,14 +147,14 @@ class LiveConfig:
     async def load_credentials(self) -> None:
         """Reload renewed credentials, and terminate the sessions that use previous ones. Raise QueryFailed."""
         await self.write_credentials()
-        for address, _ in await self._server.query(terminate_untrusted_replicas(self._logins.credentials.issuers)):
+        for address, _ in await self._server.query(terminate_untrusted_replicas_sql(self._logins.credentials.issuers)):
             self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
         if (wanted := await self._logins_in_files()) != self._loaded_logins:
             try:
                 await self._server.merge_cas()
             except ResourceFailed as problem:
                 raise QueryFailed(str(problem)) from problem
-            await self._server.query(RELOAD)
+            await self._server.query(RELOAD_SQL)
             self._loaded_logins = wanted
 
     async def _logins_in_files(self) -> object:
@@ -167,25 +169,25 @@ class LiveConfig:
         """
         nobody = replace(
             self.current,
-            sync_standby_names=NO_STANDBY,
+            sync_standby_names=NONEXISTENT_STANDBY_NAME,
             admits_clients=self.current.admits_clients and not reject_clients,
         )
         if not self.is_active(nobody):
             await self.load(nobody)
         await self._server.query(*statements)
         await self._verify_commits_block()
-        ((end,),) = await self._server.query(AWAIT_NO_SYNC_SENDERS, FLUSH_LSN)
+        ((end,),) = await self._server.query(AWAIT_NO_SYNC_STANDBYS_SQL, FLUSH_LSN_QUERY)
         return int(end)
 
     async def _verify_commits_block(self) -> None:
         session = await self._server.session()
         try:
-            async with asyncio.timeout(TIMEOUT_S):
-                await session.execute_with_retry(ENABLE_SYNC_WAIT)
+            async with asyncio.timeout(APPLY_TIMEOUT_S):
+                await session.execute_with_retry(ENABLE_SYNC_WAIT_SQL)
                 session.warnings.clear()
                 while not any(SYNC_WAIT_WARNING in warning for warning in session.warnings):
-                    await session.execute_with_retry(COMMIT)
-                await session.execute_with_retry(f"RESET ALL; {NO_TRANSACTION_TIMEOUT}")
+                    await session.execute_with_retry(DUMMY_COMMIT_SQL)
+                await session.execute_with_retry(f"RESET ALL; {NO_TRANSACTION_TIMEOUT_SQL}")
         except TimeoutError:
             raise ResourceFailed("PostgreSQL acknowledges changes, although no other node has them") from None
         except BaseException:
@@ -198,11 +200,13 @@ class LiveConfig:
         files = {
             # A replica without a primary must not log in, even before it has reloaded `REPLICATION_CONF`.
             RECEIVER_CERTIFICATE_FILE: own.certificate + own.key if login else "",
-            PASSFILE: password_file(login.password) if login and login.password else "",
+            PASSFILE: render_passfile(login.password) if login and login.password else "",
             CA_FILE: own.authorities + own.revocation_lists,
             CERTIFICATE_FILE: own.certificate + own.key,
-            REPLICATION_CONF: replication_file(self.current, settings, directory, self._context.node),
-            HBA_CONF: hba_file(settings, self._logins.required_method, admits_clients=self.current.admits_clients),
+            REPLICATION_CONF: render_replication_conf(self.current, settings, directory, self._context.node),
+            HBA_CONF: render_hba_conf(
+                settings, self._logins.required_method, admits_clients=self.current.admits_clients
+            ),
             **(more or {}),
         }
         changed = {name: text for name, text in files.items() if self._written.get(name) != text}

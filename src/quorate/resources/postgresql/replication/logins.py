@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from quorate.resources.postgresql.config.configuration import REPLICATION_ROLE
-from quorate.resources.postgresql.config.tls import AuthMethod, Login, custom_tls_files, scram_verifier
+from quorate.resources.postgresql.config.tls import AuthMethod, ReplicationLogin, custom_tls_files, scram_verifier
 from quorate.resources.postgresql.server import statements
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context
 
 
-class Logins:
+class LoginManager:
     """Holds one replica's replication credentials, and chooses the login method. Call `renew` first."""
 
     def __init__(self, context: Context, server: Server) -> None:
-        self.accepted: Login | None = None
+        self.accepted: ReplicationLogin | None = None
         """The method and password with which this replica last logged in to another one."""
         self._context, self._server = context, server
         self._credentials: Credentials | None = None
@@ -39,20 +39,20 @@ class Logins:
         """Return the authentication method that this server requires of other replicas."""
         return "bound password" if custom_tls_files(self._server.settings) else "certificate"
 
-    def begin_as_primary(self, generation: int) -> tuple[str, ...]:
+    def role_setup_statements(self, generation: int) -> tuple[str, ...]:
         """Return the statements with which a new primary lets the replicas log in."""
         self._stored_verifier = self._verifier
-        return statements.prepare_role(generation), *statements.set_password(self._stored_verifier)
+        return statements.create_replication_role_sql(generation), *statements.set_password_sql(self._stored_verifier)
 
-    async def step_as_primary(self) -> None:
+    async def update_role_password(self) -> None:
         """Keep the replication role's password up to date. Raise QueryFailed."""
         if (wanted := self._verifier) != self._stored_verifier:
-            await self._server.query(*statements.set_password(wanted))
+            await self._server.query(*statements.set_password_sql(wanted))
             self._stored_verifier = wanted
 
     async def problem(self) -> str:
         """Return a warning if TLS settings made with ALTER SYSTEM are being ignored, or else "". Raise QueryFailed."""
-        names = ", ".join(name for (name,) in await self._server.query(statements.IGNORED_TLS))
+        names = ", ".join(name for (name,) in await self._server.query(statements.IGNORED_TLS_SETTINGS_QUERY))
         return names and f"ALTER SYSTEM cannot set {names}; use the property settings"
 
     @property
@@ -62,18 +62,18 @@ class Logins:
             return ""
         return scram_verifier(self.credentials.passwords[0], self._context.resource_id)
 
-    def is_final(self, login: Login | None) -> bool:
+    def is_current(self, login: ReplicationLogin | None) -> bool:
         """Return True if this login is still valid, that is, no key rotation has replaced its CA or password."""
         return login is not None and login in self.candidates
 
     @property
-    def candidates(self) -> list[Login]:
+    def candidates(self) -> list[ReplicationLogin]:
         """Return the logins that this replica may try, most likely first.
 
         The primary may have different properties, or be one step ahead or behind in a key rotation.
         """
         issuer = self.credentials.issuers[0]
-        plain = [Login("certificate", issuer)]
-        bound = [Login("bound password", issuer, password) for password in self.credentials.passwords]
+        plain = [ReplicationLogin("certificate", issuer)]
+        bound = [ReplicationLogin("bound password", issuer, password) for password in self.credentials.passwords]
         logins = [*bound, *plain] if custom_tls_files(self._server.settings) else [*plain, *bound]
         return sorted(logins, key=lambda login: login != self.accepted)

@@ -12,17 +12,17 @@ from quorate.resources.existing_data import foreign_database_error
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.config.configuration import MAIN_CONF, remote_conninfo, slot_name
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.replication.logins import Logins
-from quorate.resources.postgresql.replication.slots import FAILOVER_SLOTS, create_slot
-from quorate.resources.postgresql.server.directories import Directories
-from quorate.resources.postgresql.server.positions import PRIMARY_QUERY, PrimaryState, parse_primary_state
+from quorate.resources.postgresql.replication.logins import LoginManager
+from quorate.resources.postgresql.replication.slots import FAILOVER_SLOTS_QUERY, create_slot_sql
+from quorate.resources.postgresql.server.directories import DirectoryManager
+from quorate.resources.postgresql.server.positions import PRIMARY_STATE_QUERY, PrimaryState, parse_primary_state
 from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
-from quorate.resources.postgresql.server.session import QueryFailed, QueryRefused, Row, Session
+from quorate.resources.postgresql.server.session import QueryFailed, QueryRejected, Row, Session
 from quorate.resources.postgresql.server.statements import (
-    AWAIT_PROMOTION,
-    BASE_BACKUP_PROGRESS,
-    IS_PRIMARY,
-    TABLESPACES,
+    AWAIT_PROMOTION_SQL,
+    BASE_BACKUP_PROGRESS_QUERY,
+    IS_PRIMARY_QUERY,
+    TABLESPACE_PATHS_QUERY,
 )
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -31,7 +31,7 @@ from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
-COPY_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
+REBUILD_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 QUERY_TIMEOUT_S: Final = 1.0
 """The timeout for a query to the primary. It is short so that a pending query cannot delay a failover."""
 MIN_BACKOFF_S: Final = 1.0
@@ -39,16 +39,16 @@ MAX_BACKOFF_S: Final = 300.0
 """The backoff after a failed rebuild doubles up to this value. Each attempt costs the primary a checkpoint."""
 PROGRESS_INTERVAL_S: Final = 2.0
 """The polling interval for the progress of a base backup."""
-EMPTY_DIRECTORIES: Final = read_script(__file__, "empty")
-CREATE_TABLESPACES: Final = read_script(__file__, "make-tablespaces")
-REMOVE_FILES: Final = read_script(__file__, "remove-files")
-RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN_CONF)
+EMPTY_DIRECTORIES_SCRIPT: Final = read_script(__file__, "empty")
+CREATE_TABLESPACES_SCRIPT: Final = read_script(__file__, "make-tablespaces")
+REMOVE_FILES_SCRIPT: Final = read_script(__file__, "remove-files")
+CRASH_RECOVERY_SCRIPT: Final = read_script(__file__, "recover", MAIN=MAIN_CONF)
 
 
 class Rebuilder:
     """Queries the primary on behalf of one replica, and rebuilds the replica from it."""
 
-    def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
+    def __init__(self, context: Context, directories: DirectoryManager, server: Server, logins: LoginManager) -> None:
         self.refusal = ""
         """Why the primary rejected the last query. Empty if it responded, or if it is not running."""
         self.query_error = ""
@@ -64,13 +64,15 @@ class Rebuilder:
 
     async def query_state(self, primary: Replica) -> PrimaryState | None:
         """Query a primary's WAL state. Return None if it is unreachable, or still a standby after a short wait."""
-        slot = [create_slot(slot_name(self._context.node))] * self._server.syncs_slots
+        slot = [create_slot_sql(slot_name(self._context.node))] * self._server.syncs_slots
         try:
-            rows = await self._query(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=QUERY_TIMEOUT_S)
+            rows = await self._query(
+                primary, AWAIT_PROMOTION_SQL, *slot, PRIMARY_STATE_QUERY, timeout_s=QUERY_TIMEOUT_S
+            )
         except QueryFailed as problem:
             place = f"{primary.node} ({primary.address}, port {self._server.settings.port})"
             self.query_error = f"it cannot reach the primary on {place}: {problem}"
-            is_refused = isinstance(problem, QueryRefused)
+            is_refused = isinstance(problem, QueryRejected)
             self.refusal = (
                 f"this replica cannot log in to the primary on {primary.node}: {problem}" if is_refused else ""
             )
@@ -81,22 +83,23 @@ class Rebuilder:
     async def responds_at(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary responds on the port in `wanted`."""
         try:
-            return bool(await self._query(primary, IS_PRIMARY, timeout_s=QUERY_TIMEOUT_S, settings=wanted))
+            return bool(await self._query(primary, IS_PRIMARY_QUERY, timeout_s=QUERY_TIMEOUT_S, settings=wanted))
         except QueryFailed:
             return False
 
     async def failover_slots(self, primary: Replica) -> list[str]:
         """Return the logical slots of the primary that should survive a failover. Raise QueryFailed."""
-        return [name for (name,) in await self._query(primary, FAILOVER_SLOTS, timeout_s=QUERY_TIMEOUT_S)]
+        return [name for (name,) in await self._query(primary, FAILOVER_SLOTS_QUERY, timeout_s=QUERY_TIMEOUT_S)]
 
     async def create_tablespaces(self, primary: Replica) -> None:
         """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
             directories = [
-                directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
+                directory
+                for (directory,) in await self._query(primary, TABLESPACE_PATHS_QUERY, timeout_s=QUERY_TIMEOUT_S)
             ]
             result = await self._server.run(
-                *shell_command(CREATE_TABLESPACES, self._server.settings.data_folder, *directories)
+                *shell_command(CREATE_TABLESPACES_SCRIPT, self._server.settings.data_folder, *directories)
             )
             if result.exit_code != 0:
                 user = self._server.settings.user
@@ -117,12 +120,12 @@ class Rebuilder:
 
     async def _connect(self, primary: Replica, settings: Settings) -> Session:
         """Try each candidate login. If all are rejected, raise the error of the most likely one."""
-        refusals = list[QueryRefused]()
+        refusals = list[QueryRejected]()
         for login in self._logins.candidates:
             source = remote_conninfo(primary, login, settings, str(self._directories.run), password=login.password)
             try:
                 session = await Session.open(f"{source} replication=database")  # clients cannot exhaust such sessions
-            except QueryRefused as refusal:
+            except QueryRejected as refusal:
                 refusals.append(refusal)
             else:
                 self._logins.accepted = login
@@ -138,7 +141,8 @@ class Rebuilder:
             raise ResourceFailed(self.refusal or self.query_error)
         try:
             tablespaces = [
-                directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
+                directory
+                for (directory,) in await self._query(primary, TABLESPACE_PATHS_QUERY, timeout_s=QUERY_TIMEOUT_S)
             ]
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not respond: {problem}") from problem
@@ -175,7 +179,7 @@ class Rebuilder:
         if found.usable:
             try:
                 # pg_rewind sees a new timeline only after the primary's first checkpoint.
-                await self._query(primary, "CHECKPOINT", timeout_s=COPY_TIMEOUT_MS / 1000)
+                await self._query(primary, "CHECKPOINT", timeout_s=REBUILD_TIMEOUT_MS / 1000)
             except QueryFailed as problem:
                 raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
@@ -199,7 +203,7 @@ class Rebuilder:
     async def _rewind(self, source: str) -> str:
         """Run pg_rewind. Return why it could not be used, or "" on success."""
         settings, file = self._server.settings, str(self._directories.run / MAIN_CONF)
-        await self._unlock("standby.signal")  # after a crash, pg_rewind starts a server
+        await self._remove_lock_and_files("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # otherwise pg_rewind would compare an earlier timeline
         arguments = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
@@ -214,26 +218,28 @@ class Rebuilder:
 
     async def leave_standby_mode(self) -> None:
         """Take a stopped standby's data directory out of standby mode, for use as a primary. Raise ResourceFailed."""
-        await self._unlock(STANDBY_MARKER, "standby.signal")
+        await self._remove_lock_and_files(STANDBY_MARKER, "standby.signal")
         result = await self._recover()
         self.progress = ""
         if result.exit_code != 0:
             raise ResourceFailed(f"the database of a previous replica cannot be used: {result.text}")
 
-    async def _unlock(self, *files: str) -> None:
+    async def _remove_lock_and_files(self, *files: str) -> None:
         """Remove a stale lock file and `files` from the data directory. Raise ResourceProblem if it is in use."""
         await self._server.remove_stale_lock()
-        result = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
+        result = await self._server.run(*shell_command(REMOVE_FILES_SCRIPT, self._server.settings.data_folder, *files))
         if result.exit_code != 0:
             raise ResourceFailed(result.text)
 
     async def _empty(self, detail: str, directories: tuple[str, ...]) -> None:
         await self._server.require_unused(self._server.settings)  # a running server may be why pg_rewind failed
-        await self._run(detail, *shell_command(EMPTY_DIRECTORIES, *directories))
+        await self._run(detail, *shell_command(EMPTY_DIRECTORIES_SCRIPT, *directories))
 
     async def _recover(self) -> CallEnd:
         directories = (self._server.settings.data_folder, str(self._directories.run))
-        return await self._run("replaying the WAL", *shell_command(RECOVER, *directories, self._server.binary))
+        return await self._run(
+            "replaying the WAL", *shell_command(CRASH_RECOVERY_SCRIPT, *directories, self._server.binary)
+        )
 
     async def _base_backup(self, primary: Replica, source: str, directories: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings
@@ -261,12 +267,12 @@ class Rebuilder:
         while True:
             await asyncio.sleep(PROGRESS_INTERVAL_S)
             with contextlib.suppress(QueryFailed):
-                for sent, total in await self._query(primary, BASE_BACKUP_PROGRESS, timeout_s=QUERY_TIMEOUT_S):
+                for sent, total in await self._query(primary, BASE_BACKUP_PROGRESS_QUERY, timeout_s=QUERY_TIMEOUT_S):
                     self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {format_size(int(total))}"
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
         self.progress = detail
         # The programs cannot use the passfile, because it is empty while the replica has no primary.
         environment = {"PGPASSWORD": self._logins.accepted.password if self._logins.accepted else ""}
-        step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_TIMEOUT_MS)
+        step = self._server.run(program, *arguments, environment=environment, limit_ms=REBUILD_TIMEOUT_MS)
         return await wait_with_progress(self._context, detail, step)

@@ -15,23 +15,23 @@ from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import Context
 
-UNUSED_S: Final = 30.0
+INACTIVE_SLOT_TIMEOUT_S: Final = 30.0
 """The primary drops a standby's slot after it has been inactive for this long, because it would hold back VACUUM."""
 
 _SLOTS: Final = "pg_replication_slots AS slot, to_jsonb(slot) AS newer"
 """`newer` also has the columns that older versions lack."""
-PRIMARY_SLOTS: Final = f"""SELECT slot_name, active,
+PRIMARY_SLOTS_QUERY: Final = f"""SELECT slot_name, active,
 slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
 wal_status = 'lost', pg_current_wal_lsn() - restart_lsn, safe_wal_size FROM {_SLOTS}
 WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S608 - all words are our own
 """Lists the primary's slots, except the pg_…_sync_… ones that a subscription uses while it copies a table."""
-FAILOVER_SLOTS: Final = f"""SELECT slot_name FROM {_SLOTS}
+FAILOVER_SLOTS_QUERY: Final = f"""SELECT slot_name FROM {_SLOTS}
 WHERE newer->>'failover' = 'true' AND NOT temporary AND newer->>'invalidation_reason' IS NULL"""  # noqa: S608 - our own
-DROP_LEFT_OVER: Final = f"""SELECT slot_name, pg_drop_replication_slot(slot_name) FROM {_SLOTS}
+DROP_STALE_SLOTS_SQL: Final = f"""SELECT slot_name, pg_drop_replication_slot(slot_name) FROM {_SLOTS}
 WHERE NOT active AND newer->>'synced' IS DISTINCT FROM 'true'"""  # noqa: S608 - all words are our own
 
 
-def create_slot(name: str) -> str:
+def create_slot_sql(name: str) -> str:
     """Return the statement that creates a standby's physical slot on the primary. It returns no row."""
     return f"""DO $$ BEGIN
 IF NOT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{name}') THEN
@@ -39,22 +39,22 @@ IF NOT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_replication_slots WHER
 END IF; END $$"""
 
 
-class Slots:
+class SlotManager:
     """The replication slots of one server. All methods raise QueryFailed."""
 
     def __init__(self, context: Context, server: Server) -> None:
         self._context, self._server = context, server
         self._unused_since_s: dict[str, float] = {}
 
-    async def step_as_primary(self) -> str:
+    async def maintain_on_primary(self) -> str:
         """Drop the replication slots of absent standbys. Return warnings about user-created slots, or "" if none."""
         now_s, problems, local = running_time_s(), list[str](), list[str]()
         previous, self._unused_since_s = self._unused_since_s, {}
-        for name, is_active, is_local, is_lost, held, room in await self._server.query(PRIMARY_SLOTS):
+        for name, is_active, is_local, is_lost, held, room in await self._server.query(PRIMARY_SLOTS_QUERY):
             if name.startswith(SLOT_PREFIX):
                 if is_active == "f":
                     since_s = self._unused_since_s[name] = previous.get(name, now_s)
-                    if is_lost == "t" or now_s - since_s >= UNUSED_S:
+                    if is_lost == "t" or now_s - since_s >= INACTIVE_SLOT_TIMEOUT_S:
                         await self._server.query(f"SELECT pg_drop_replication_slot('{name}')")
             elif is_lost == "t":
                 problems.append(f"the slot {name} has lost its WAL; drop it, and set up its client again")
@@ -71,15 +71,15 @@ class Slots:
             problems.append(f"a move or a failover would lose the logical slots {', '.join(local)}; {remedy}")
         return "; ".join(problems)
 
-    async def drop_left_over(self) -> None:
+    async def drop_stale_slots(self) -> None:
         """Drop a standby's unused slots. Those from its time as primary would retain its WAL forever."""
-        for name, _ in await self._server.query(DROP_LEFT_OVER):
+        for name, _ in await self._server.query(DROP_STALE_SLOTS_SQL):
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")
 
     async def unsynced_slots(self, primary_slots: list[str]) -> str:
         """Return a message naming the primary's slots that this standby lacks, or "" if it has all."""
-        names = sorted(set(primary_slots) - {name for (name,) in await self._server.query(FAILOVER_SLOTS)})
+        names = sorted(set(primary_slots) - {name for (name,) in await self._server.query(FAILOVER_SLOTS_QUERY)})
         if not names:
             return ""
         return (

@@ -13,7 +13,7 @@ from quorate.resources.postgresql.server.wal_end import WalInspector
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
-MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARKER)
+MARK_STANDBY_SCRIPT: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARKER)
 
 
 def stale_data_error(server: Server) -> CannotComeOnlineHere:
@@ -23,7 +23,9 @@ def stale_data_error(server: Server) -> CannotComeOnlineHere:
     )
 
 
-async def check_recovered(server: Server, wal: WalInspector, reached: tuple[int, ...], *, standby: bool) -> None:
+async def check_recovered_position(
+    server: Server, wal: WalInspector, reached: tuple[int, ...], *, standby: bool
+) -> None:
     """Check that a just-started server still has all WAL up to `reached`, before it admits clients.
 
     This applies after crash recovery or a start as standby. Raise CannotComeOnlineHere if its WAL ends earlier, and
@@ -37,5 +39,5 @@ async def check_recovered(server: Server, wal: WalInspector, reached: tuple[int,
     if state.position.order < reached:
         await server.kill()
         if not standby:  # crash recovery has written records that diverge from the real WAL
-            await server.run(*shell_command(MARK, server.settings.data_folder))
+            await server.run(*shell_command(MARK_STANDBY_SCRIPT, server.settings.data_folder))
         raise stale_data_error(server)

@@ -9,7 +9,7 @@ from typing import Final
 from quorate.model.base import replace
 from quorate.resources.long_steps import report_waiting
 from quorate.resources.postgresql.config.configuration import (
-    NO_STANDBY,
+    NONEXISTENT_STANDBY_NAME,
     STANDBY_NAME_PREFIX,
     ReplicationConfig,
     slot_name,
@@ -17,21 +17,21 @@ from quorate.resources.postgresql.config.configuration import (
     sync_standby_names,
 )
 from quorate.resources.postgresql.replication.lag import LagTracker
-from quorate.resources.postgresql.replication.live_config import LiveConfig
+from quorate.resources.postgresql.replication.live_config import LiveConfigManager
 from quorate.resources.postgresql.server import statements
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
 
-MEMBERS_TIMEOUT_S: Final = 60.0
+STANDBY_CATCH_UP_TIMEOUT_S: Final = 60.0
 """The timeout for the synchronous standbys to receive a new primary's first change."""
-CONNECT_TIMEOUT_S: Final = 5.0
+STANDBY_CONNECT_TIMEOUT_S: Final = 5.0
 """How long a new primary waits while too few synchronous standbys are connected."""
-DROP_LAG_BYTES: Final = 128 << 20
-REJOIN_LAG_BYTES: Final = 16 << 20
-"""A standby stops being synchronous when its replay lags the best ones by more than `DROP_LAG_BYTES`. It becomes
-synchronous again once the lag is within `REJOIN_LAG_BYTES`."""
+MAX_SYNC_LAG_BYTES: Final = 128 << 20
+MAX_REJOIN_LAG_BYTES: Final = 16 << 20
+"""A standby stops being synchronous when its replay lags the best ones by more than `MAX_SYNC_LAG_BYTES`. It becomes
+synchronous again once the lag is within `MAX_REJOIN_LAG_BYTES`."""
 
 
 def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:
@@ -43,14 +43,16 @@ def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num
     """
     best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:num_sync], default=0)
     return {
-        node for node, end in applied.items() if best - end <= (DROP_LAG_BYTES if node in members else REJOIN_LAG_BYTES)
+        node
+        for node, end in applied.items()
+        if best - end <= (MAX_SYNC_LAG_BYTES if node in members else MAX_REJOIN_LAG_BYTES)
     }
 
 
-class SyncStandbys:
+class SyncStandbyManager:
     """The synchronous standbys of a primary. All methods raise QueryFailed or ResourceFailed."""
 
-    def __init__(self, context: Context, server: Server, setting: LiveConfig) -> None:
+    def __init__(self, context: Context, server: Server, setting: LiveConfigManager) -> None:
         self.problem = ""
         """A warning about a session that has impersonated a standby since this primary started, or ""."""
         self.lags = LagTracker()
@@ -70,13 +72,13 @@ class SyncStandbys:
         if num_sync <= len(names):
             await self._wait_for(end)
         await self._setting.load(replace(self._wanted(), admits_clients=True))
-        if wrong := await self._server.query(statements.HBA_ERRORS):
+        if wrong := await self._server.query(statements.HBA_ERRORS_QUERY):
             raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
 
     def _wanted(self) -> ReplicationConfig:
         slots = tuple(map(slot_name, self._names)) if self._server.syncs_slots else ()
         wanted = sync_standby_names(self._standbys(self._names), self._num_sync)
-        wanted = wanted if self._num_sync <= len(self._names) else NO_STANDBY
+        wanted = wanted if self._num_sync <= len(self._names) else NONEXISTENT_STANDBY_NAME
         return replace(self._setting.current, sync_standby_names=wanted, standby_slots=slots)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
@@ -88,12 +90,12 @@ class SyncStandbys:
         began_s = connected_s = now()
         while num_sync:
             report_waiting(self._context, f"waiting until {num_sync} of the nodes {nodes} follow")
-            ((count,),) = await self._server.query(*statements.wait_for_standbys(names, num_sync, end))
+            ((count,),) = await self._server.query(*statements.wait_for_standbys_sql(names, num_sync, end))
             if int(count) >= num_sync:
                 return
-            if len(await self._server.query(statements.connected_standbys(names))) >= num_sync:
+            if len(await self._server.query(statements.connected_standbys_query(names))) >= num_sync:
                 connected_s = now()
-            if now() > min(began_s + MEMBERS_TIMEOUT_S, connected_s + CONNECT_TIMEOUT_S):
+            if now() > min(began_s + STANDBY_CATCH_UP_TIMEOUT_S, connected_s + STANDBY_CONNECT_TIMEOUT_S):
                 raise MembersDoNotFollow(
                     f"too few replicas follow the new primary (it waited for {nodes}); it starts again without them"
                 )
@@ -110,7 +112,7 @@ class SyncStandbys:
         await self._setting.load(self._wanted())
         self._setting.was_overridden = False
         if 0 < num_sync <= len(names):
-            await self._server.query(*statements.release_commits(self._standbys(names)))
+            await self._server.query(*statements.unblock_commits_sql(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
         """Return the flush LSN of each standby that is in sync, after undoing conflicting ALTER SYSTEM changes.
@@ -121,12 +123,12 @@ class SyncStandbys:
         await self._terminate_impostors()
         await self._setting.check()
         await self.configure(self._names, self._num_sync)
-        positions = await self._server.query(statements.REPLAY_LSNS)
+        positions = await self._server.query(statements.REPLAY_LSNS_QUERY)
         applied = {name.removeprefix(STANDBY_NAME_PREFIX): int(lsn) for _, name, lsn in positions if name}
         self.lags.record(int(positions[0][0]), applied, running_time_s())
         rows = [
             (node, flush_lsn, end)
-            for name, flush_lsn, end in await self._server.query(statements.FOLLOWERS)
+            for name, flush_lsn, end in await self._server.query(statements.STREAMING_STANDBYS_QUERY)
             if name in self._standbys((node := name.removeprefix(STANDBY_NAME_PREFIX),))
         ]
         has = {node: int(on_disk) for node, on_disk, _ in rows if int(on_disk) >= self._unprotected_until}
@@ -139,8 +141,8 @@ class SyncStandbys:
         Until it restarts, PostgreSQL does not make a commit wait if it is below the highest confirmed LSN. That holds
         even if the LSN is far beyond the end of the WAL, and after the session has ended.
         """
-        for user, address, confirmed, _ in await self._server.query(statements.TERMINATE_IMPOSTORS):
-            ((end,),) = await self._server.query(statements.FLUSH_LSN)
+        for user, address, confirmed, _ in await self._server.query(statements.TERMINATE_SPOOFED_STANDBYS_SQL):
+            ((end,),) = await self._server.query(statements.FLUSH_LSN_QUERY)
             self._unprotected_until = max(self._unprotected_until, int(confirmed), int(end))
             self.problem = (
                 f"the user {user} at {address} has posed as a replica, so commits may not wait for the real ones; "

@@ -27,7 +27,7 @@ LOG_TAIL_BYTES: Final = 256 * 1024
 _LOG_FILE: Final = re.compile(rb"[a-z]+ ([^\n\0]+)")
 
 
-async def find_crash(directory: Path, data: Path) -> tuple[Failure, str] | None:
+async def find_crash_in_log(directory: Path, data: Path) -> tuple[Failure, str] | None:
     """Search the server log for a process killed by a signal. Return the failure kind and message, or None."""
     log = SmallFile("the log")
     with contextlib.suppress(ResourceProblem):

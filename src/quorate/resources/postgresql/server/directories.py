@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 
 from quorate.files.paths import fsync_directory, locate_file, read_head, write_file
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.config.binaries import BinariesNotFound, find_bindir
 from quorate.resources.postgresql.config.configuration import SOCKET_DIRECTORY
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.config.tls import custom_tls_files
@@ -29,14 +29,14 @@ T = TypeVar("T")
 
 RUN_DIRECTORY: Final = Path("/run/quorate/postgresql")
 """The root-owned parent of one directory per resource, which holds its configuration and socket directory."""
-INCOMPLETE_SUFFIX: Final = ".incomplete"
+INCOMPLETE_MARKER_SUFFIX: Final = ".incomplete"
 """The suffix that is appended to the data directory's name to form the marker's name."""
 DISK_TIMEOUT_S: Final = 30.0
 MIN_FREE_BYTES: Final = 1 << 20
 """A disk with less free space than this counts as full."""
 
 
-class DataDirectory(LocalValue, kw_only=True):
+class DataDirectoryState(LocalValue, kw_only=True):
     """The state of the data directory."""
 
     version: str = ""
@@ -55,7 +55,7 @@ class DataDirectory(LocalValue, kw_only=True):
         return bool(self.version) and self.is_complete and not self.has_diverged
 
 
-class Directories:
+class DirectoryManager:
     """Reads and modifies a PostgreSQL resource's data and configuration directories, in a dedicated thread."""
 
     def __init__(self, resource_id: str, *, is_shared: bool = False) -> None:
@@ -68,25 +68,25 @@ class Directories:
         self._id = resource_id
         self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=is_shared)
 
-    def for_tasks(self) -> Directories:
+    def for_background_tasks(self) -> DirectoryManager:
         """Return a second instance with its own thread, so that background work never makes a health check fail."""
-        other = Directories(self._id, is_shared=True)
+        other = DirectoryManager(self._id, is_shared=True)
         other.run = self.run
         return other
 
-    async def inspect(self, settings: Settings) -> DataDirectory:
+    async def inspect(self, settings: Settings) -> DataDirectoryState:
         """Return the state of the data directory.
 
         Raise CannotComeOnlineHere if no installed version can use the data.
         """
 
-        def work() -> DataDirectory:
+        def work() -> DataDirectoryState:
             version, is_complete = data_version(settings), not _marker_path(settings).exists()
             if (version, settings.program_folder) != self._found_for or not version:
                 self.bindir, self._found_for = find_bindir(settings, version), (version, settings.program_folder)
             self.version = version
             mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARKER, "standby.signal"))
-            return DataDirectory(
+            return DataDirectoryState(
                 version=version,
                 is_complete=is_complete,
                 has_diverged=is_complete and mark and not signal,
@@ -95,7 +95,7 @@ class Directories:
 
         try:
             return await self._run(work)
-        except NoBinaries as problem:
+        except BinariesNotFound as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
 
     async def require_usable(self, settings: Settings) -> None:
@@ -299,4 +299,4 @@ def _read_marker(settings: Settings) -> list[str]:
 
 
 def _marker_path(settings: Settings) -> Path:
-    return Path(settings.data_folder + INCOMPLETE_SUFFIX)
+    return Path(settings.data_folder + INCOMPLETE_MARKER_SUFFIX)

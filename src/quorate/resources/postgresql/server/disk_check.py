@@ -16,34 +16,36 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
-INTERVAL_S: Final = 5.0
-NO_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
+WRITE_CHECK_INTERVAL_S: Final = 5.0
+UNLIMITED_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 """Effectively no timeout: a process that is blocked on a disk cannot be killed anyway."""
-CHECK_SCRIPT: Final = read_script(__file__, "check-disks")
+CHECK_DISKS_SCRIPT: Final = read_script(__file__, "check-disks")
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
 """A full disk is not listed, because `FullDiskPolicy` handles it."""
 
 
-class DiskCheck:
+class DiskWriteChecker:
     """Periodically writes to each disk of one primary, in the background."""
 
     def __init__(self, context: Context, server: Server) -> None:
         self._context, self._server = context, server
         self._write: asyncio.Task[None] | None = None
-        self._began_s = -INTERVAL_S
+        self._began_s = -WRITE_CHECK_INTERVAL_S
         self._error = ""
         self._is_reported = False
 
-    def step(self) -> None:
+    def start_if_due(self) -> None:
         """Start the next test write to the database's disks in the background, if it is due."""
-        if self._write is None or (self._write.done() and running_time_s() >= self._began_s + INTERVAL_S):
+        if self._write is None or (self._write.done() and running_time_s() >= self._began_s + WRITE_CHECK_INTERVAL_S):
             self._began_s, self._write = running_time_s(), start_task(self._run(), "write to the disks of PostgreSQL")
 
     async def _run(self) -> None:
         with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
                 directory = self._server.settings.data_folder
-                result = await self._server.run(*shell_command(CHECK_SCRIPT, directory), limit_ms=NO_TIMEOUT_MS)
+                result = await self._server.run(
+                    *shell_command(CHECK_DISKS_SCRIPT, directory), limit_ms=UNLIMITED_TIMEOUT_MS
+                )
                 self._error = next((fault for fault in _FAULTS if fault in result.output), "")
 
     def stop(self) -> None:

@@ -8,18 +8,18 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
-FULL_CHECKS: Final = 2
+FULL_DISK_CHECK_THRESHOLD: Final = 2
 """How many consecutive health checks must find the disk full. One large query can fill it briefly."""
 
 
 class FullDiskPolicy:
     """Monitors a primary's free disk space, and triggers at most one failover when the disk is full."""
 
-    def __init__(self, context: Context, directories: Directories, server: Server) -> None:
+    def __init__(self, context: Context, directories: DirectoryManager, server: Server) -> None:
         self._context, self._directories, self._server = context, directories, server
         self._full_checks = 0
         self._step: Literal["works", "has_failed", "has_refused", "stays"] = "works"
@@ -29,7 +29,7 @@ class FullDiskPolicy:
         """Check the free space, and return True if several consecutive checks have found the disk full."""
         if await self._is_full():
             self._full_checks += 1
-        return self._full_checks >= FULL_CHECKS
+        return self._full_checks >= FULL_DISK_CHECK_THRESHOLD
 
     def handle_full(self, *, has_successor: bool) -> None:
         """React to a full disk: raise ResourceFailed once if a standby can take over. Otherwise only report it."""
@@ -60,7 +60,7 @@ class FullDiskPolicy:
     async def _is_full(self) -> bool:
         if await self._directories.is_full(self._server.settings):
             return True
-        if self._full_checks >= FULL_CHECKS:
+        if self._full_checks >= FULL_DISK_CHECK_THRESHOLD:
             self._context.clear_failure()
         self._full_checks, self._step = 0, "works"
         return False

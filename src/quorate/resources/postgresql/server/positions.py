@@ -14,7 +14,7 @@ from quorate.model.base import LocalValue
 from quorate.resources.postgresql.server.session import Row
 from quorate.sdk.replicated_type import ReplicaPosition
 
-STATE_QUERY: Final = """SELECT pg_is_in_recovery(),
+WAL_STATUS_QUERY: Final = """SELECT pg_is_in_recovery(),
 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END - '0/0',
 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0',
 EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'),
@@ -22,12 +22,12 @@ EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_eve
 (SELECT CASE WHEN wait_event = 'RecoveryWalStream' THEN 'idle' WHEN wait_event = 'RecoveryPause' THEN 'paused'
     WHEN wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%' THEN 'blocked' END
  FROM pg_stat_activity WHERE backend_type = 'startup')"""
-STANDBY_IDENTITY: Final = "IDENTIFY_SYSTEM"
-PRIMARY_IDENTITY: Final = """SELECT system_identifier,
+STANDBY_IDENTITY_QUERY: Final = "IDENTIFY_SYSTEM"
+PRIMARY_IDENTITY_QUERY: Final = """SELECT system_identifier,
 ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::integer FROM pg_control_system()"""
 """The queries for the system identifier and the timeline, on a standby and on a primary."""
 
-STANDBY_LIMITS: Final = {
+HOT_STANDBY_LIMIT_SETTINGS: Final = {
     "max_connections": "max_connections setting",
     "max_locks_per_transaction": "max_locks_per_xact setting",
     "max_prepared_transactions": "max_prepared_xacts setting",
@@ -74,7 +74,7 @@ class WalStatus(LocalValue, kw_only=True):
 
 
 def parse_wal_status(rows: list[Row]) -> WalStatus:
-    """Parse the result rows of `STATE_QUERY` and one of the identity queries."""
+    """Parse the result rows of `WAL_STATUS_QUERY` and one of the identity queries."""
     standby, newest, on_disk, waits, receiver, replay = rows[0]
     data, generation, *_ = rows[1]
     return WalStatus(
@@ -104,7 +104,7 @@ class ControlData(LocalValue, kw_only=True):
     end: int
     """The end LSN of the last WAL record, if the server was shut down cleanly."""
     limits: Mapping[str, int]
-    """The values of `STANDBY_LIMITS` that a standby needs to replay the WAL."""
+    """The values of `HOT_STANDBY_LIMIT_SETTINGS` that a standby needs to replay the WAL."""
 
     @property
     def position(self) -> ReplicaPosition | None:
@@ -123,7 +123,7 @@ def parse_control_data(output: str) -> ControlData:
         generation=max(checkpoint, newest),
         has_checkpoint=checkpoint >= newest,
         was_standby="recovery" in state and state != "in crash recovery",
-        limits={name: int(values[label]) for name, label in STANDBY_LIMITS.items()},
+        limits={name: int(values[label]) for name, label in HOT_STANDBY_LIMIT_SETTINGS.items()},
         is_shut_down=state.startswith("shut down"),
         is_clean_primary=state == "shut down",
         end=_end_of_last_record(parse_lsn(values["Latest checkpoint location"]), int(values["Bytes per WAL segment"])),
@@ -148,7 +148,7 @@ def _end_of_last_record(begin: int, segment_bytes: int) -> int:
     return end + (_PAGE_HEADER_BYTES if page_end % segment_bytes else _SEGMENT_HEADER_BYTES)
 
 
-def record_end(lsn: int) -> int:
+def round_down_to_record_end(lsn: int) -> int:
     """Round an LSN down to the start of its WAL page if it may point at the page header instead of a record end."""
     return lsn - lsn % _PAGE_BYTES if lsn % _PAGE_BYTES <= _SEGMENT_HEADER_BYTES else lsn
 
@@ -164,7 +164,7 @@ class PrimaryState(LocalValue, kw_only=True):
     ancestors: Mapping[int, int]
     """The end LSN of each ancestor timeline."""
 
-    def can_continue(self, position: ReplicaPosition) -> bool:
+    def can_stream_to(self, position: ReplicaPosition) -> bool:
         """Return True if a standby at this position has not diverged, and the primary has all the WAL that it needs."""
         generation, lsn = position.order
         end = self.end if generation == self.generation else self.ancestors.get(generation, -1)
@@ -182,7 +182,7 @@ class PrimaryState(LocalValue, kw_only=True):
         return has_ends and min(oldest_lsns[:2]) <= lsn
 
 
-PRIMARY_QUERY: Final = """WITH own AS (
+PRIMARY_STATE_QUERY: Final = """WITH own AS (
 SELECT pg_walfile_name(pg_current_wal_lsn()) AS file WHERE NOT pg_is_in_recovery())
 SELECT (SELECT system_identifier FROM pg_control_system()), left(file, 8), pg_current_wal_flush_lsn() - '0/0',
 (SELECT string_agg(oldest, ' ') FROM (SELECT min(name COLLATE "C") AS oldest FROM pg_ls_waldir()
@@ -194,7 +194,7 @@ FROM own"""
 
 
 def parse_primary_state(rows: list[Row]) -> PrimaryState | None:
-    """Parse the result of `PRIMARY_QUERY`. Return None if the server is not a primary."""
+    """Parse the result of `PRIMARY_STATE_QUERY`. Return None if the server is not a primary."""
     if not rows:
         return None
     data, generation, end, oldest, segment_bytes, history = rows[0]

@@ -18,14 +18,19 @@ from typing import Final, Literal
 
 from quorate.resources.existing_data import require_no_server
 from quorate.resources.long_steps import wait_with_progress, with_timeout
-from quorate.resources.postgresql.config.configuration import MAIN_CONF, SOCKET_DIRECTORY, fixed_values, local_conninfo
+from quorate.resources.postgresql.config.configuration import (
+    MAIN_CONF,
+    SOCKET_DIRECTORY,
+    command_line_settings,
+    local_conninfo,
+)
 from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.config.tls import CA_FILE, MERGED_CA_FILE, custom_tls_files, server_values
-from quorate.resources.postgresql.server.positions import STANDBY_LIMITS, ControlData, parse_control_data
+from quorate.resources.postgresql.config.tls import CA_FILE, MERGED_CA_FILE, custom_tls_files, server_tls_settings
+from quorate.resources.postgresql.server.positions import HOT_STANDBY_LIMIT_SETTINGS, ControlData, parse_control_data
 from quorate.resources.postgresql.server.session import QueryFailed, Row, Session
-from quorate.resources.postgresql.server.statements import IS_PAUSED, NO_TRANSACTION_TIMEOUT
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
+from quorate.resources.postgresql.server.statements import IS_REPLAY_PAUSED_QUERY, NO_TRANSACTION_TIMEOUT_SQL
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
 from quorate.resources.server_processes import ServerKey
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -33,11 +38,11 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
-CALL_TIMEOUT_MS: Final = 20_000
+PROGRAM_TIMEOUT_MS: Final = 20_000
 QUERY_TIMEOUT_S: Final = 20.0
-START_INTERVAL_S: Final = 0.005
+MIN_READY_POLL_INTERVAL_S: Final = 0.005
 """The initial interval between attempts to connect to a starting server."""
-MAX_START_INTERVAL_S: Final = 0.5
+MAX_READY_POLL_INTERVAL_S: Final = 0.5
 KILL_TIMEOUT_S: Final = 10.0
 """How long killed processes may take to exit. After that, they are assumed to be blocked on a disk."""
 MIN_SLOT_SYNC_VERSION: Final = "17"
@@ -47,25 +52,25 @@ STANDBY_MARKER: Final = "quorate.standby"
 only `standby.signal`. So the marker alone means that the database has changes that no primary of the cluster made."""
 DEFAULT_SOCKET_DIRECTORY: Final = "/run/postgresql"
 """The directory in which psql and other clients look for the socket, on Debian and on RHEL."""
-LOCK_VERSION: Final = read_script(__file__, "lock-version")
-REMOVE_OLD_LOCK: Final = read_script(__file__, "remove-old-lock")
-START: Final = read_script(
+IDENTIFY_LOCK_FILE_SCRIPT: Final = read_script(__file__, "lock-version")
+REMOVE_STALE_LOCK_SCRIPT: Final = read_script(__file__, "remove-old-lock")
+START_SCRIPT: Final = read_script(
     __file__,
     "start",
     USUAL_SOCKETS=DEFAULT_SOCKET_DIRECTORY,
     SOCKET_FOLDER=SOCKET_DIRECTORY,
     STANDBY_MARK=STANDBY_MARKER,
 )
-STOP: Final = read_script(__file__, "stop")
-KILL_SILENT_CLIENTS: Final = read_script(__file__, "end-silent-clients")
-SILENT_CLIENT_GRACE_S: Final = 0.5
+STOP_SCRIPT: Final = read_script(__file__, "stop")
+KILL_PREAUTH_BACKENDS_SCRIPT: Final = read_script(__file__, "end-silent-clients")
+PREAUTH_BACKEND_GRACE_S: Final = 0.5
 """How long a stop waits for clients that have connected but sent nothing."""
-KILL_ARCHIVER: Final = read_script(__file__, "end-archiver")
+KILL_ARCHIVER_SCRIPT: Final = read_script(__file__, "end-archiver")
 ARCHIVER_GRACE_S: Final = 2.0
 """How long a stop waits for the archiver after the shutdown checkpoint."""
-MERGE_CAS: Final = read_script(__file__, "join-authorities")
-READ_SETTINGS: Final = read_script(__file__, "read-settings")
-DROPPED_MESSAGES: Final = (
+MERGE_CA_FILES_SCRIPT: Final = read_script(__file__, "join-authorities")
+READ_SETTINGS_SCRIPT: Final = read_script(__file__, "read-settings")
+SUPPRESSED_LOG_MESSAGES: Final = (
     "the database system is starting up",
     "waiting for WAL to become available",
     "received SIGHUP",
@@ -82,7 +87,7 @@ _CRASH: Final = r"/LOG: .*\(PID [0-9]+\) was terminated by signal/"
 OOM_SCORE_ADJ: Final = -900
 """Protects the postmaster from the OOM killer, as the distributions' units do. Its children reset it to 0."""
 
-REPLICATION_CONNECTION: Final = "replication=database"
+REPLICATION_CONNINFO: Final = "replication=database"
 """The conninfo parameter for a replication connection, the only kind on which a standby reports its timeline."""
 SSL_REQUEST: Final = struct.pack("!ii", 8, 80_877_103)
 """The SSLRequest message. A new backend responds to it before it reads anything from disk."""
@@ -124,7 +129,7 @@ class Server:
         self._killed: asyncio.Task[None] | None = None
         """The task that waits for the most recently killed processes to exit."""
         self._killed_s = 0.0
-        self._ports = ServerPorts()
+        self._ports = PortChecker()
         self._start_fault = ""
         self._runs = False
         self._ended = asyncio.Event()
@@ -160,18 +165,18 @@ class Server:
         server = (self.binary, "-D", settings.data_folder, "-c", f"config_file={self._directory / MAIN_CONF}")
         copy = f"0,/ready to accept/w {self._directory / START_LOG}"
         copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_LOG}\n}}"
-        filters = (f"/{'|'.join(DROPPED_MESSAGES)}/d\n{copy}", f"/^({'|'.join(sorted(MANAGED_SETTINGS))}) *=/Id")
+        filters = (f"/{'|'.join(SUPPRESSED_LOG_MESSAGES)}/d\n{copy}", f"/^({'|'.join(sorted(MANAGED_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._directory), "yes" if standby else "", *filters, str(settings.port))
-        own = fixed_values(settings, syncs_slots=self.syncs_slots)
-        values = {**own, **server_values(settings, str(self._directory)), **self.raised_limits}
+        own = command_line_settings(settings, syncs_slots=self.syncs_slots)
+        values = {**own, **server_tls_settings(settings, str(self._directory)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
-        argv = shell_command(START, *arguments, *server, *fixed)
+        argv = shell_command(START_SCRIPT, *arguments, *server, *fixed)
         self._ended.clear()
         variables = {"PG_OOM_ADJUST_FILE": "/proc/self/oom_score_adj"}
         binary = Program(
             arguments=argv, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
         )
-        result = await self._call(binary, CALL_TIMEOUT_MS)
+        result = await self._call(binary, PROGRAM_TIMEOUT_MS)
         if result.exit_code != 0:
             raise ResourceFailed(f"PostgreSQL was not started: {result.text}")
         assert self._sandbox is not None
@@ -195,42 +200,42 @@ class Server:
         cannot miss the server that wrote it.
         """
         directory = self.settings.data_folder
-        lock = await self.run(*shell_command(LOCK_VERSION, directory))
+        lock = await self.run(*shell_command(IDENTIFY_LOCK_FILE_SCRIPT, directory))
         await self.require_unused(self.settings)
         if lock.exit_code == 0:
-            await self.run(*shell_command(REMOVE_OLD_LOCK, directory, lock.output.strip()))
+            await self.run(*shell_command(REMOVE_STALE_LOCK_SCRIPT, directory, lock.output.strip()))
 
-    async def listening_fault(self) -> str:
+    async def listen_error(self) -> str:
         """Describe a configured address on which the server does not listen, or return "" if it listens on all.
 
         This check is needed because PostgreSQL starts as long as it can bind one address.
         """
-        fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
+        fault = await self._ports.listen_error(self._sandbox) if self._sandbox is not None else ""
         return fault and f"PostgreSQL {fault}"
 
     async def merge_cas(self) -> None:
         """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
         if given := custom_tls_files(self.settings).get("ssl_ca_file"):
             files = (str(self._directory / CA_FILE), given, str(self._directory / MERGED_CA_FILE))
-            result = await self.run(*shell_command(MERGE_CAS, self.settings.data_folder, *files))
+            result = await self.run(*shell_command(MERGE_CA_FILES_SCRIPT, self.settings.data_folder, *files))
             if result.exit_code != 0:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {result.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
-        argv = (self.binary, self.settings.data_folder, str(self._directory / MAIN_CONF), *STANDBY_LIMITS)
-        result = await self.run(*shell_command(READ_SETTINGS, *argv))
+        argv = (self.binary, self.settings.data_folder, str(self._directory / MAIN_CONF), *HOT_STANDBY_LIMIT_SETTINGS)
+        result = await self.run(*shell_command(READ_SETTINGS_SCRIPT, *argv))
         if result.exit_code != 0:
             return needed, {}  # the configuration is invalid, and the start will report why
-        configured = dict(zip(STANDBY_LIMITS, map(int, result.output.split()), strict=True))
+        configured = dict(zip(HOT_STANDBY_LIMIT_SETTINGS, map(int, result.output.split()), strict=True))
         raised = {name: value for name, value in needed.items() if value > configured[name]}
         return configured | raised, raised
 
     async def needs_higher_limits(self) -> bool:
         """Return True if replay has paused until a restart raises a limit such as `max_connections`."""
         try:
-            if not await self.query(IS_PAUSED):
+            if not await self.query(IS_REPLAY_PAUSED_QUERY):
                 return False
         except QueryFailed:
             return False
@@ -239,7 +244,7 @@ class Server:
 
     async def wait_until_ready(self) -> None:
         """Wait until the server answers queries. Raise ResourceFailed if it exits instead."""
-        interval_s = START_INTERVAL_S
+        interval_s = MIN_READY_POLL_INTERVAL_S
         while True:
             try:
                 await self.query("SELECT 1")
@@ -248,7 +253,7 @@ class Server:
                     reason = await self.startup_error()
                     raise ResourceFailed(f"PostgreSQL exited during its start: {reason}") from problem
                 await asyncio.sleep(interval_s)
-                interval_s = min(interval_s * 1.2, MAX_START_INTERVAL_S)
+                interval_s = min(interval_s * 1.2, MAX_READY_POLL_INTERVAL_S)
             else:
                 return
 
@@ -266,7 +271,7 @@ class Server:
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
         """Execute SQL statements on a persistent local connection, and return all rows. Raise QueryFailed.
 
-        `kind` holds extra conninfo parameters, such as `REPLICATION_CONNECTION`. Each value has a separate connection.
+        `kind` holds extra conninfo parameters, such as `REPLICATION_CONNINFO`. Each value has a separate connection.
         """
         rows = list[Row]()
         try:
@@ -294,7 +299,7 @@ class Server:
             session = self._sessions[kind] = await self._open_session(source)
             self.start_result = "answered"
             if not kind:
-                await session.execute(NO_TRANSACTION_TIMEOUT)
+                await session.execute(NO_TRANSACTION_TIMEOUT_SQL)
         return session
 
     async def _open_session(self, source: str) -> Session:
@@ -303,7 +308,7 @@ class Server:
             raise QueryFailed("the server does not run")
         with contextlib.ExitStack() as unless_returned:
             session = unless_returned.enter_context(contextlib.closing(await Session.open(source)))
-            if self.start_result != "answered" and (fault := await self.listening_fault()):
+            if self.start_result != "answered" and (fault := await self.listen_error()):
                 self._start_fault = fault
                 await self.kill()
                 raise QueryFailed(fault)
@@ -321,7 +326,7 @@ class Server:
         program: str,
         *arguments: str,
         environment: Mapping[str, str] | None = None,
-        limit_ms: int = CALL_TIMEOUT_MS,
+        limit_ms: int = PROGRAM_TIMEOUT_MS,
     ) -> CallEnd:
         """Run a PostgreSQL utility, or a program at an absolute path, and wait for it to exit."""
         argv = (str(self._programs() / program), *arguments)
@@ -347,7 +352,7 @@ class Server:
         self._runs = False
         self.disconnect(*self._sessions)
         try:
-            result = await self.run(*shell_command(STOP, f"{self._socket}.lock"))
+            result = await self.run(*shell_command(STOP_SCRIPT, f"{self._socket}.lock"))
             refusal = "" if result.exit_code == 0 else result.text
         except (HoldRefused, ResourceFailed) as problem:
             refusal = str(problem)
@@ -368,15 +373,15 @@ class Server:
         waited_s = 0.0
         while not self._ended.is_set():
             try:
-                async with asyncio.timeout(SILENT_CLIENT_GRACE_S):
+                async with asyncio.timeout(PREAUTH_BACKEND_GRACE_S):
                     await self._ended.wait()
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
-                    await self.run(*shell_command(KILL_SILENT_CLIENTS, f"{self._socket}.lock", self.binary))
+                    await self.run(*shell_command(KILL_PREAUTH_BACKENDS_SCRIPT, f"{self._socket}.lock", self.binary))
                     if waited_s >= ARCHIVER_GRACE_S:
-                        await self.run(*shell_command(KILL_ARCHIVER, self.settings.data_folder))
+                        await self.run(*shell_command(KILL_ARCHIVER_SCRIPT, self.settings.data_folder))
                     elif (await self.control_data()).is_shut_down:
-                        waited_s += SILENT_CLIENT_GRACE_S
+                        waited_s += PREAUTH_BACKEND_GRACE_S
 
     async def kill(self) -> None:
         """Kill the server and all programs in its sandbox.
@@ -417,10 +422,10 @@ class Server:
             self._on_end()
 
 
-def server_ports(settings: Settings) -> ServerPorts:
+def server_ports(settings: Settings) -> PortChecker:
     """Return the addresses and port on which the server must listen."""
     hosts = [word.strip(' "') for entry in settings.listen_addresses for word in entry.split(",")]
-    return ServerPorts((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
+    return PortChecker((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
 
 
 async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool:

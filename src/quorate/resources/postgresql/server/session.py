@@ -27,7 +27,7 @@ class QueryFailed(Exception):
     """Raised if the server rejected a query or cannot be reached. The message says why."""
 
 
-class QueryRefused(QueryFailed):
+class QueryRejected(QueryFailed):
     """Raised if a running server rejects the login or query, or cannot be authenticated. Retries rarely help."""
 
 
@@ -58,7 +58,7 @@ class Session:
             problem = _one_line(connection.get_error_message())
             session.close()
             is_refused = bool(_REFUSAL.search(problem))
-            raise (QueryRefused if is_refused else QueryFailed)(problem)
+            raise (QueryRejected if is_refused else QueryFailed)(problem)
         connection.nonblocking = 1
         return session
 
@@ -89,7 +89,7 @@ class Session:
             self.close()
             raise
         if problem:
-            raise QueryRefused(problem)
+            raise QueryRejected(problem)
         return rows
 
     async def execute_with_retry(self, statement: str) -> list[Row]:
@@ -101,7 +101,7 @@ class Session:
         while True:
             try:
                 return await self.execute(statement)
-            except QueryRefused as problem:
+            except QueryRejected as problem:
                 if "canceling statement" not in str(problem):
                     raise
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.resources.postgresql.config.configuration import (
-    COPY_APPLICATION_NAME,
+    REBUILD_APPLICATION_NAME,
     REPLICATION_PARAMETERS,
     REPLICATION_ROLE,
 )
@@ -15,30 +15,32 @@ SYNC_WAIT_WARNING: Final = "canceling wait for synchronous replication"
 """Part of the warning that proves that a commit has waited for a synchronous standby."""
 
 
-NO_TRANSACTION_TIMEOUT: Final = (
+NO_TRANSACTION_TIMEOUT_SQL: Final = (
     "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'"
 )
 """Disables `transaction_timeout`. As a connection option, it would make logins fail before version 17."""
 
-RELOAD: Final = "SELECT pg_reload_conf()"
-LOADED_SETTINGS: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in REPLICATION_PARAMETERS)
+RELOAD_SQL: Final = "SELECT pg_reload_conf()"
+LOADED_SETTINGS_QUERY: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in REPLICATION_PARAMETERS)
 """The query for the replication settings that this session sees.
 
 Each session reloads the files when the postmaster signals it. So once a session sees a new setting, the postmaster
 has it too, and passes it on to all later sessions."""
 
 
-IS_PRIMARY: Final = "SELECT WHERE NOT pg_is_in_recovery()"
-PENDING_RESTART: Final = "SELECT name FROM pg_settings WHERE pending_restart"
-TABLESPACES: Final = "SELECT place FROM pg_tablespace, pg_tablespace_location(oid) AS place WHERE place LIKE '/%'"
-BASE_BACKUP_PROGRESS: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
+IS_PRIMARY_QUERY: Final = "SELECT WHERE NOT pg_is_in_recovery()"
+PENDING_RESTART_QUERY: Final = "SELECT name FROM pg_settings WHERE pending_restart"
+TABLESPACE_PATHS_QUERY: Final = (
+    "SELECT place FROM pg_tablespace, pg_tablespace_location(oid) AS place WHERE place LIKE '/%'"
+)
+BASE_BACKUP_PROGRESS_QUERY: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
 JOIN pg_stat_activity USING (pid) WHERE client_addr = inet_client_addr() AND backup_total > 0"""
 """The query for the bytes of a base backup that the primary has sent to the calling node, and the expected total."""
 
-IS_PAUSED: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END"
+IS_REPLAY_PAUSED_QUERY: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END"
 
 
-def promote(generation: int) -> str:
+def promote_sql(generation: int) -> str:
     """Return the statement that promotes a standby. It fails if the new timeline is not `generation`."""
     return f"""DO $$ BEGIN
 IF pg_is_in_recovery() THEN PERFORM pg_promote(false); END IF;
@@ -48,13 +50,13 @@ IF left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) <> '{generation:08X}' T
 END $$"""
 
 
-AWAIT_PROMOTION: Final = """DO $$ BEGIN FOR attempt IN 1..100 LOOP
+AWAIT_PROMOTION_SQL: Final = """DO $$ BEGIN FOR attempt IN 1..100 LOOP
 EXIT WHEN NOT pg_is_in_recovery();
 PERFORM pg_sleep(0.003);
 END LOOP; END $$"""
 """Waits up to 0.3 s for the server to be promoted."""
 
-TERMINATE_READERS: Final = f"""DO $$ BEGIN
+TERMINATE_READERS_SQL: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
     PERFORM pg_stat_clear_snapshot();
     PERFORM pg_terminate_backend(pid) FROM pg_stat_activity
@@ -67,17 +69,17 @@ RAISE 'sessions of clients do not end';
 END $$"""
 """Terminates the sessions of read-only clients, which would otherwise become sessions of the new primary."""
 
-_RELEASE_REPLAY: Final = """PERFORM pg_stat_clear_snapshot();
+_UNBLOCK_REPLAY: Final = """PERFORM pg_stat_clear_snapshot();
 PERFORM pg_wal_replay_resume() WHERE pg_is_in_recovery();
 PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend'
 AND pid <> pg_backend_pid() AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
     AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'));"""
-RELEASE_REPLAY: Final = f"DO $$ BEGIN {_RELEASE_REPLAY} END $$"
+UNBLOCK_REPLAY_SQL: Final = f"DO $$ BEGIN {_UNBLOCK_REPLAY} END $$"
 """Lets a standby replay the rest of its WAL: resumes replay, and terminates all clients if one of them blocks it."""
 
-AWAIT_RECEIVER_EXIT: Final = f"""DO $$ BEGIN
+AWAIT_WAL_RECEIVER_EXIT_SQL: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
-    {_RELEASE_REPLAY}
+    {_UNBLOCK_REPLAY}
     IF NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walreceiver') THEN RETURN; END IF;
     PERFORM pg_sleep(0.002);
 END LOOP;
@@ -86,7 +88,7 @@ END $$"""
 """Waits until a standby's WAL receiver has exited. It exits only once the WAL has been replayed."""
 
 
-def prepare_role(generation: int) -> str:
+def create_replication_role_sql(generation: int) -> str:
     """Return the SQL that creates the replication role, with the privileges to copy data and read WAL state.
 
     Run it with `synchronous_commit = local`, because no standby can connect before the role exists.
@@ -94,7 +96,7 @@ def prepare_role(generation: int) -> str:
     return f"""DO $$ BEGIN
 IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}') THEN
     CREATE ROLE {REPLICATION_ROLE} LOGIN REPLICATION;
-    {record_archived(generation)};
+    {record_archived_timeline_sql(generation)};
     GRANT pg_checkpoint TO {REPLICATION_ROLE};
     GRANT CONNECT ON DATABASE postgres TO {REPLICATION_ROLE};
     GRANT USAGE ON LANGUAGE plpgsql TO {REPLICATION_ROLE};
@@ -108,17 +110,17 @@ END IF;
 END $$"""
 
 
-STORED_VERIFIER: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}'"  # noqa: S608 - our own words
+SCRAM_VERIFIER_QUERY: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}'"  # noqa: S608 - our own words
 
 
-def set_password(verifier: str) -> tuple[str, str]:
+def set_password_sql(verifier: str) -> tuple[str, str]:
     """Return statements that set the replication role's password, or remove it if `verifier` is empty.
 
     `verifier` is passed through a variable, so that it does not appear in statistics.
     """
     variable = f"SELECT set_config('quorate.password_check', '{verifier}', false)"
     statement = f"""DO $$ DECLARE wanted text := nullif(current_setting('quorate.password_check'), ''); BEGIN
-IF ({STORED_VERIFIER}) IS DISTINCT FROM wanted THEN
+IF ({SCRAM_VERIFIER_QUERY}) IS DISTINCT FROM wanted THEN
 EXECUTE format('ALTER ROLE {REPLICATION_ROLE} PASSWORD %L', wanted); END IF;
 END $$"""
     return variable, statement
@@ -128,7 +130,7 @@ _SESSIONS_OF_REPLICAS: Final = f"""pg_stat_activity JOIN pg_stat_ssl USING (pid)
 WHERE usename = '{REPLICATION_ROLE}' AND client_addr IS NOT NULL"""
 
 
-def terminate_untrusted_replicas(issuers: tuple[str, ...]) -> str:
+def terminate_untrusted_replicas_sql(issuers: tuple[str, ...]) -> str:
     """Return the statement that terminates standby sessions whose certificate is not signed by one of these CAs.
 
     PostgreSQL checks a certificate only at login, so an evicted node would keep receiving all WAL.
@@ -138,7 +140,7 @@ def terminate_untrusted_replicas(issuers: tuple[str, ...]) -> str:
 AND coalesce(issuer_dn, '') NOT IN ({names})"""  # noqa: S608 - the names are quoted
 
 
-TERMINATE_IMPOSTORS: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
+TERMINATE_SPOOFED_STANDBYS_SQL: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
 coalesce(greatest(flush_lsn, replay_lsn) - '0/0', 0), pg_terminate_backend(pid, 1000)
 FROM pg_stat_replication WHERE sync_priority > 0 AND usename IS DISTINCT FROM '{REPLICATION_ROLE}'"""  # noqa: S608 - our own words
 """Terminates sessions of other users that pose as synchronous standbys, and returns each user, address and confirmed
@@ -147,17 +149,17 @@ LSN.
 Any user with the REPLICATION privilege can take a standby's name, and `pg_hba.conf` cannot tell it from a client."""
 
 
-def record_archived(timeline: int) -> str:
+def record_archived_timeline_sql(timeline: int) -> str:
     """Return the statement that records in the database up to which timeline the history files are archived."""
     return (
         f"COMMENT ON ROLE {REPLICATION_ROLE} IS 'Used by Quorate. History files are archived up to timeline {timeline}'"
     )
 
 
-def archiver_status(history_file: str) -> str:
+def archiver_status_query(history_file: str) -> str:
     """Return the query for the archiver's state. It returns no row if archiving is off.
 
-    The row has the timeline from `record_archived`, the success and failure counts, the last failed file, the status
+    The row has the timeline from `record_archived_timeline_sql`, the success and failure counts, the last failed file, the status
     files of all history files, and the contents of `history_file`.
     """
     return f"""SELECT substring(shobj_description('{REPLICATION_ROLE}'::regrole, 'pg_authid')
@@ -168,14 +170,14 @@ pg_read_file('pg_wal/{history_file}', 0, 1000000, true)
 FROM pg_stat_archiver WHERE current_setting('archive_mode') <> 'off'"""  # noqa: S608 - all words are our own
 
 
-ENABLE_SYNC_WAIT: Final = (
+ENABLE_SYNC_WAIT_SQL: Final = (
     "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = '5ms'"
 )
 """Makes this session's commits wait briefly for synchronous standbys. A warning then shows that one has waited."""
 
-COMMIT: Final = "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'quorate', ''); COMMIT; END $$"
+DUMMY_COMMIT_SQL: Final = "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'quorate', ''); COMMIT; END $$"
 
-AWAIT_NO_SYNC_SENDERS: Final = """DO $$ BEGIN
+AWAIT_NO_SYNC_STANDBYS_SQL: Final = """DO $$ BEGIN
 WHILE EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) LOOP PERFORM pg_sleep(0.001); END LOOP;
 END $$"""
 """Waits until no WAL sender treats its standby as synchronous.
@@ -183,10 +185,10 @@ END $$"""
 WAL senders reload the configuration asynchronously, and until then would acknowledge commits under the previous
 setting."""
 
-FLUSH_LSN: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
+FLUSH_LSN_QUERY: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
-def wait_for_standbys(members: tuple[str, ...], num_sync: int, lsn: int) -> tuple[str, str]:
+def wait_for_standbys_sql(members: tuple[str, ...], num_sync: int, lsn: int) -> tuple[str, str]:
     """Return SQL that waits up to one second until `num_sync` of the standbys `members` have flushed `lsn`.
 
     The second statement returns how many of them have.
@@ -204,13 +206,13 @@ END LOOP; END $$""",
     )
 
 
-def connected_standbys(members: tuple[str, ...]) -> str:
+def connected_standbys_query(members: tuple[str, ...]) -> str:
     """Return the query that lists which of the standbys `members` are connected, whether or not they lag."""
     return f"""SELECT DISTINCT application_name FROM pg_stat_replication
 WHERE usename = '{REPLICATION_ROLE}' AND application_name IN ({_names(members)})"""  # noqa: S608 - the names are quoted
 
 
-def release_commits(members: tuple[str, ...]) -> tuple[str, str]:
+def unblock_commits_sql(members: tuple[str, ...]) -> tuple[str, str]:
     """Return statements that release the commits that were blocked while no synchronous standby was named.
 
     PostgreSQL checks waiting commits only when a standby reports, and an idle standby reports only once a second. So
@@ -223,7 +225,7 @@ EXIT WHEN NOT EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority = 0 AN
     AND usename = '{REPLICATION_ROLE}' AND application_name IN ({_names(members)}));
 PERFORM pg_sleep(0.001);
 END LOOP; END $$""",
-        COMMIT,
+        DUMMY_COMMIT_SQL,
     )
 
 
@@ -231,7 +233,7 @@ def _names(nodes: tuple[str, ...]) -> str:
     return ", ".join("'{}'".format(name.replace("'", "''")) for name in nodes)
 
 
-def newest_segment(lsn: int) -> str:
+def newest_segment_query(lsn: int) -> str:
     """Return the query for the WAL segment that contains the LSN `lsn`, on the newest timeline."""
     return f"""SELECT max(name) FROM pg_ls_waldir(),
 (SELECT {lsn} / size AS number, 4294967296 / size AS count
@@ -239,31 +241,33 @@ def newest_segment(lsn: int) -> str:
 WHERE substr(name, 9) = upper(lpad(to_hex(number / count), 8, '0') || lpad(to_hex(number % count), 8, '0'))"""  # noqa: S608 - a number
 
 
-FOLLOWERS: Final = f"""SELECT application_name, flush_lsn - '0/0', coalesce(replay_lsn - '0/0', 0)
-FROM pg_stat_replication WHERE usename = '{REPLICATION_ROLE}' AND application_name <> '{COPY_APPLICATION_NAME}'
+STREAMING_STANDBYS_QUERY: Final = f"""SELECT application_name, flush_lsn - '0/0', coalesce(replay_lsn - '0/0', 0)
+FROM pg_stat_replication WHERE usename = '{REPLICATION_ROLE}' AND application_name <> '{REBUILD_APPLICATION_NAME}'
 AND state = 'streaming' AND flush_lsn IS NOT NULL"""  # noqa: S608 - all words are our own
 
-REPLAY_LSNS: Final = f"""SELECT pg_current_wal_flush_lsn() - '0/0', application_name, replay_lsn - '0/0'
+REPLAY_LSNS_QUERY: Final = f"""SELECT pg_current_wal_flush_lsn() - '0/0', application_name, replay_lsn - '0/0'
 FROM pg_stat_replication RIGHT JOIN (SELECT) AS always ON usename = '{REPLICATION_ROLE}' AND replay_lsn IS NOT NULL"""  # noqa: S608 - our own
 """The query for the end of the WAL, and the name and replay LSN of each connected standby."""
 
-SYNC_STANDBYS: Final = f"""SELECT FROM pg_stat_replication
+SYNC_STANDBYS_QUERY: Final = f"""SELECT FROM pg_stat_replication
 WHERE usename = '{REPLICATION_ROLE}' AND state = 'streaming' AND sync_priority > 0"""
 
-_OWN: Final = ", ".join(f"'{name}'" for name in sorted(MANAGED_SETTINGS))
-OVERRIDES: Final = f"""SELECT DISTINCT lower(name) FROM pg_file_settings
-WHERE sourcefile LIKE '%/postgresql.auto.conf' AND lower(name) IN ({_OWN})"""  # noqa: S608 - all words are our own
+_MANAGED_NAMES: Final = ", ".join(f"'{name}'" for name in sorted(MANAGED_SETTINGS))
+ALTER_SYSTEM_OVERRIDES_QUERY: Final = f"""SELECT DISTINCT lower(name) FROM pg_file_settings
+WHERE sourcefile LIKE '%/postgresql.auto.conf' AND lower(name) IN ({_MANAGED_NAMES})"""  # noqa: S608 - all words are our own
 """The query for cluster-managed settings that were set with ALTER SYSTEM, even if they are not loaded yet."""
 
-IGNORED_TLS: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
+IGNORED_TLS_SETTINGS_QUERY: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
 AND lower(name) IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND setting <> current_setting(name) ORDER BY 1"""
 """The query for TLS file settings that were set with ALTER SYSTEM, and that the server does not use."""
 
-ASYNC_COMMIT_OVERRIDES: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user')
+ASYNC_COMMIT_OVERRIDES_QUERY: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user')
 || ' has ' || entry
 FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry
 LEFT JOIN pg_roles ON pg_roles.oid = setrole LEFT JOIN pg_database ON pg_database.oid = setdatabase
 WHERE entry ~* '^synchronous_commit=(?!(on|true|yes|1|remote_apply)$)' ORDER BY 1"""
 """The query for users and databases whose commits are acknowledged before a standby has flushed them."""
 
-HBA_ERRORS: Final = "SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error IS NOT NULL"
+HBA_ERRORS_QUERY: Final = (
+    "SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error IS NOT NULL"
+)

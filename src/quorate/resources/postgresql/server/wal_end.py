@@ -7,21 +7,21 @@ import contextlib
 from typing import Final
 
 from quorate.resources.postgresql.server.positions import (
-    PRIMARY_IDENTITY,
-    STANDBY_IDENTITY,
-    STATE_QUERY,
+    PRIMARY_IDENTITY_QUERY,
+    STANDBY_IDENTITY_QUERY,
+    WAL_STATUS_QUERY,
     WalStatus,
     format_lsn,
     parse_wal_status,
-    record_end,
+    round_down_to_record_end,
 )
-from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNECTION, Server
-from quorate.resources.postgresql.server.session import QueryFailed, QueryRefused
-from quorate.resources.postgresql.server.statements import RELEASE_REPLAY, newest_segment
+from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNINFO, Server
+from quorate.resources.postgresql.server.session import QueryFailed, QueryRejected
+from quorate.resources.postgresql.server.statements import UNBLOCK_REPLAY_SQL, newest_segment_query
 from quorate.sdk.replicated_type import ReplicaPosition
 
-TIMEOUT_S: Final = 1.0
-INTERVAL_S: Final = 0.01
+WAL_END_TIMEOUT_S: Final = 1.0
+POLL_INTERVAL_S: Final = 0.01
 
 
 class WalInspector:
@@ -34,11 +34,11 @@ class WalInspector:
 
     async def state(self, *, standby: bool = False) -> WalStatus | None:
         """Return the WAL state of a primary or standby, or None if it does not respond."""
-        identity, kind = (STANDBY_IDENTITY, REPLICATION_CONNECTION) if standby else (PRIMARY_IDENTITY, "")
+        identity, kind = (STANDBY_IDENTITY_QUERY, REPLICATION_CONNINFO) if standby else (PRIMARY_IDENTITY_QUERY, "")
         try:
-            rows = await self._server.query(STATE_QUERY, identity, kind=kind)
+            rows = await self._server.query(WAL_STATUS_QUERY, identity, kind=kind)
         except QueryFailed as problem:
-            is_refused = isinstance(problem, QueryRefused)
+            is_refused = isinstance(problem, QueryRejected)
             self.refusal = f"PostgreSQL does not say what it has: {problem}" if is_refused else ""
             return None
         self.refusal = ""
@@ -46,15 +46,15 @@ class WalInspector:
 
     async def end_of_primary(self) -> ReplicaPosition | None:
         """Wait until the newest WAL record is flushed, and return its end position. Return None on timeout."""
-        newest, deadline_s = 0, asyncio.get_running_loop().time() + TIMEOUT_S
+        newest, deadline_s = 0, asyncio.get_running_loop().time() + WAL_END_TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state()
             if state is None or state.flush_lsn is None:
                 return None
-            newest = newest or record_end(state.newest_lsn)
+            newest = newest or round_down_to_record_end(state.newest_lsn)
             if newest <= state.flush_lsn:
                 return ReplicaPosition(state.system_id, (state.generation, newest))
-            await asyncio.sleep(INTERVAL_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
         return None
 
     async def end_of_standby(self, *, follows: bool) -> WalStatus | None:
@@ -63,7 +63,7 @@ class WalInspector:
         If it streams from a primary (`follows`), replay may lag. Otherwise wait until all WAL on its disk is replayed,
         and terminate read queries that block replay, because a failover may be waiting.
         """
-        deadline_s = asyncio.get_running_loop().time() + TIMEOUT_S
+        deadline_s = asyncio.get_running_loop().time() + WAL_END_TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state(standby=True)
             if state is not None and state.is_standby and await self._is_end(state, follows=follows):
@@ -72,8 +72,8 @@ class WalInspector:
                 return None
             if state is not None and not follows:
                 with contextlib.suppress(QueryFailed):
-                    await self._server.query(RELEASE_REPLAY)
-            await asyncio.sleep(INTERVAL_S)
+                    await self._server.query(UNBLOCK_REPLAY_SQL)
+            await asyncio.sleep(POLL_INTERVAL_S)
         return None
 
     async def _is_end(self, state: WalStatus, *, follows: bool) -> bool:
@@ -83,7 +83,7 @@ class WalInspector:
             return True
         # The last data received may be the start of a WAL record that will never be complete.
         try:
-            found = await self._server.query(newest_segment(state.newest_lsn))
+            found = await self._server.query(newest_segment_query(state.newest_lsn))
         except QueryFailed:
             return False
         ((file,),) = found
