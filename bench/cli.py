@@ -13,7 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from quorate.start import PATHS
+from quorate.start import STATUS_COMMAND_PATHS
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "tests" / "helpers"))
 from in_memory.command_line import command_line
@@ -43,7 +43,7 @@ def run_s(root: str, program: str, *words: str) -> float:
 
 def main() -> None:
     """Measure every command in turn, and print the medians."""
-    commands = [(*words.split(), *form) for words in PATHS for form in ((), ("--json",))]
+    commands = [(*words.split(), *form) for words in STATUS_COMMAND_PATHS for form in ((), ("--json",))]
     ordinary = [tuple(words.split()) for words in ORDINARY]
     bare_s = list[float]()
     taken_s: dict[tuple[str, ...], list[float]] = {words: [] for words in (*commands, *ordinary)}

@@ -20,7 +20,7 @@ from statistics import median
 from figures import exit_status, report, sized
 from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.adapters.process import kernel
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.wire.host_channel import (
     Command,
     Offline,
@@ -96,7 +96,7 @@ def private_mb(pid: int) -> float:
 def another_host(directory: Path) -> None:
     """Print the memory that a resource of its own host needs: that of a host beside another one."""
     path = directory / "own.sock"
-    words = python_module("quorate.resource_host", "--name", "own", "--socket", str(path))
+    words = python_module_argv("quorate.resource_host", "--name", "own", "--socket", str(path))
     host = subprocess.Popen([*words, "--lease", "-", "--holdings", "-"])
     try:
         service = Service(path)
@@ -152,7 +152,7 @@ def inside() -> None:
     guard.renew(600_000)
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory) / "bench.sock"
-        words = [*python_module("quorate.resource_host", "--name", "bench", "--socket", str(path))]
+        words = [*python_module_argv("quorate.resource_host", "--name", "bench", "--socket", str(path))]
         words += ["--lease", "-", "--holdings", "-", "--guard", "quorate"]
         start_s = time.perf_counter()
         host = subprocess.Popen(words)

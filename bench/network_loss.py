@@ -23,7 +23,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 LAB = "network-loss"
 BEFORE_S, AFTER_S = 1.5, 3.0
@@ -35,7 +35,7 @@ def gap_ms(lab: Lab, writer: str, network: str, record: Path) -> float:
     Return the longest time in milliseconds without an acknowledged write.
     """
     machine = lab.machine(writer)
-    words = python_module("real_nodes.store_prober", str(record), str(BEFORE_S + AFTER_S))
+    words = python_module_argv("real_nodes.store_prober", str(record), str(BEFORE_S + AFTER_S))
     writing = subprocess.Popen(lab.backend.command(machine, words), env=lab.backend.environment(machine))
     try:
         time.sleep(BEFORE_S)

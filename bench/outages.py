@@ -24,7 +24,7 @@ from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.node.sentinel.processes import BACKOFF_RESET_AFTER_S
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from server_start import server_start_ms
 
 LAB = "bench"
@@ -54,7 +54,7 @@ class Bench:
         lab = self.scenario.lab
         for machine in lab.plan.node_machines:
             if lab.backend.is_on(machine):
-                words = python_module("real_nodes.store_leader")
+                words = python_module_argv("real_nodes.store_leader")
                 done = backends.run(lab.backend, machine, words, timeout_s=10.0, capture=True)
                 if done.stdout.strip():
                     return done.stdout.strip()

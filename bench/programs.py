@@ -27,7 +27,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.model.resources.properties import PropertyValue
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.wire.host_channel import Online, Open, ReportedState, State, encode, report_decoder
 
 LAB = "programs"
@@ -135,7 +135,7 @@ def cpu_percent() -> float:
     """Let a resource host run programs for some time. Return the processor time that this takes, in % of one core."""
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory, "host.sock")
-        words = python_module("quorate.resource_host", "--name", "bench", "--socket", str(path))
+        words = python_module_argv("quorate.resource_host", "--name", "bench", "--socket", str(path))
         host = subprocess.Popen((*words, "--lease", "-", "--holdings", "-"))
         try:
             with connection(path) as service:

@@ -13,7 +13,7 @@ from quorate.lab.plan import default_directory
 from quorate.node.config.settings import Settings
 from quorate.node.validation.initiator import measure_machines
 from quorate.node.validation.session import open_command_session
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 LAB = "bench-validate"
 TARGET_S = 30.0
@@ -26,7 +26,7 @@ def main() -> None:
     destroy_lab(directory)
     try:
         lab = Lab.create(LAB, MACHINES, "fast", namespaces=True)
-        answer = python_module("quorate", "validate", "--answer")
+        answer = python_module_argv("quorate", "validate", "--answer")
         openings = {
             machine.name: open_command_session(lab.backend.command(machine, answer))
             for machine in lab.plan.node_machines

@@ -3,6 +3,6 @@
 import os
 
 if not hasattr(os, "pidfd_open"):
-    from quorate._compat import add_missing_calls
+    from quorate._compat import install_polyfills
 
-    add_missing_calls()
+    install_polyfills()

@@ -37,7 +37,7 @@ def memfd_create(name: str, flags: int = _MFD_CLOEXEC) -> int:
     return _call("memfd_create", os.fsencode(name), flags)
 
 
-def add_missing_calls() -> None:
+def install_polyfills() -> None:
     """Patch the pidfd and memfd functions into the `os` and `signal` modules."""
     vars(os).update(pidfd_open=pidfd_open, memfd_create=memfd_create, P_PIDFD=_P_PIDFD)
     # `signal` is slow to import, and copies all names from `_signal` when it is.

@@ -1,7 +1,7 @@
 """Parse DER certificates with the `cryptography` library (decision 0227).
 
 The library is imported lazily, because a daemon that has just started must renew its lease first. A process with an
-event loop preloads it in a thread with `load_library`. `adapters.pki` issues certificates.
+event loop preloads it in a thread with `preload_cryptography`. `adapters.pki` issues certificates.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Certificate(NamedTuple):
     """The DNS names, in lower case."""
 
     @property
-    def period(self) -> tuple[str, str]:
+    def validity_period(self) -> tuple[str, str]:
         """The validity period (not before, not after), in `TIME_FORMAT`."""
         return self.begins_at.strftime(TIME_FORMAT), self.expires_at.strftime(TIME_FORMAT)
 
@@ -43,7 +43,7 @@ class Certificate(NamedTuple):
             return not self.names.isdisjoint((name, f"*.{name.partition('.')[2]}"))
 
 
-def load_library() -> None:
+def preload_cryptography() -> None:
     """Import `cryptography.x509` now, so that no later call waits for the slow import."""
     importlib.import_module("cryptography.x509")
 

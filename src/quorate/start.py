@@ -10,7 +10,7 @@ Every command starts here, so this module imports only `os`, `sys`, `socket` and
 import os
 import sys
 
-PATHS = {
+STATUS_COMMAND_PATHS = {
     "status": "/v1/cluster",
     "node list": "/v1/nodes",
     "group list": "/v1/groups",
@@ -37,7 +37,7 @@ def main() -> None:
     # replace files that root trusts. A stricter umask is kept.
     os.umask(os.umask(0o077) | 0o022)
     try:
-        text = status_text(sys.argv[1:])
+        text = fetch_status_output(sys.argv[1:])
     except KeyboardInterrupt:
         sys.exit(130)
     except Exception:  # noqa: BLE001 - the ordinary command line says what is wrong
@@ -56,10 +56,10 @@ def main() -> None:
         gc.freeze()  # skip the final garbage collection at exit
 
 
-def status_text(argv: list[str]) -> str:
+def fetch_status_output(argv: list[str]) -> str:
     """Fetch a status command's output from the local daemon. Return "", or raise, if the full CLI must run."""
     as_json = argv[-1:] == ["--json"]
-    path = PATHS.get(" ".join(argv[:-1] if as_json else argv))
+    path = STATUS_COMMAND_PATHS.get(" ".join(argv[:-1] if as_json else argv))
     if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:
         return ""
     if as_json:

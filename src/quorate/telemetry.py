@@ -14,23 +14,40 @@ from typing import Final, get_args
 from quorate.model.base import MutableState, field
 from quorate.model.monitoring.incident import IncidentCause, PhaseDurations
 
-BUCKETS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0)
+HISTOGRAM_BUCKETS_S: Final = (
+    0.001,
+    0.0025,
+    0.005,
+    0.01,
+    0.025,
+    0.05,
+    0.1,
+    0.25,
+    0.5,
+    1.0,
+    2.5,
+    5.0,
+    10.0,
+    30.0,
+    60.0,
+    300.0,
+)
 """Upper bounds of the histogram buckets, in seconds."""
-PERIOD_S: Final = 60.0
+ROLLING_MINIMUM_WINDOW_S: Final = 60.0
 """Minimum seconds for which `RollingMinimum` remembers a value, so that every scrape sees it."""
 
 
 class DurationHistogram:
-    """A histogram of durations, with the buckets `BUCKETS_S`."""
+    """A histogram of durations, with the buckets `HISTOGRAM_BUCKETS_S`."""
 
     def __init__(self) -> None:
-        self.counts = [0] * (len(BUCKETS_S) + 1)
+        self.counts = [0] * (len(HISTOGRAM_BUCKETS_S) + 1)
         """The count in each bucket. The last one is unbounded."""
         self.total_s = 0.0
 
     def add(self, duration_s: float) -> None:
         """Count one duration, in seconds."""
-        self.counts[bisect_left(BUCKETS_S, duration_s)] += 1
+        self.counts[bisect_left(HISTOGRAM_BUCKETS_S, duration_s)] += 1
         self.total_s += duration_s
 
 
@@ -45,7 +62,7 @@ class RollingMinimum:
         """Record a value. `now_s` must come from a monotonic clock."""
         if now_s >= self._period_ends_at:
             self._previous, self._current = self._current, value
-            self._period_ends_at = now_s + PERIOD_S
+            self._period_ends_at = now_s + ROLLING_MINIMUM_WINDOW_S
         self._current = min(self._current, value)
 
     @property

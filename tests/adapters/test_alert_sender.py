@@ -23,7 +23,7 @@ from quorate.adapters.alerts import RealAlertSender
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.overriding import override
-from quorate.runtime.proxy import URL_VARIABLE
+from quorate.runtime.proxy import PROXY_URL_VARIABLE
 from quorate.runtime.threads import in_thread
 
 MESSAGE = AlertMessage(
@@ -197,7 +197,7 @@ async def test_mail_server_that_never_finishes_its_answer_is_left(
 
 async def test_webhook_uses_the_proxy_of_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     with UnfriendlyServer(lambda: [b"HTTP/1.1 204 No Content\r\n\r\n"]) as proxy:
-        monkeypatch.setenv(URL_VARIABLE, f"http://{proxy.address}")
+        monkeypatch.setenv(PROXY_URL_VARIABLE, f"http://{proxy.address}")
         receiver = AlertReceiver(name="chat", mode="webhook", target="http://chat.invalid/7")
         assert not await RealAlertSender().send(receiver, {}, MESSAGE)
     assert proxy.requests[0].startswith(b"POST http://chat.invalid/7 ")

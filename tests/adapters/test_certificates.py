@@ -22,7 +22,7 @@ def test_public_key_and_expiry_are_those_that_were_signed() -> None:
     certificate = pki.issue_user_certificate(pki.create_ca("authority"), request, "anna", 2_000_000_000)
     read = parse_certificate(ssl.PEM_cert_to_DER_cert(certificate.decode()))
     assert read.key_hash == pki.csr_key_hash(request)
-    assert read.period[1] == "2033-05-18T03:33:20Z"
+    assert read.validity_period[1] == "2033-05-18T03:33:20Z"
 
 
 def test_certificate_is_valid_only_for_its_own_addresses_and_names() -> None:

@@ -8,7 +8,7 @@ import struct
 import pytest
 
 from quorate.adapters.kernel.static_routes import StaticRoute, parse_route
-from quorate.runtime.netlink import address_bytes, attribute
+from quorate.runtime.netlink import encode_attribute, pack_address
 
 KERNEL, BOOT, BIRD = 2, 3, 12
 ON_LINK, LINK_DOWN, CACHED = 0x4, 0x10, 0x200
@@ -17,7 +17,7 @@ ON_LINK, LINK_DOWN, CACHED = 0x4, 0x10, 0x200
 def route(protocol: int, flags: int) -> bytes:
     header = struct.pack("=8BI", socket.AF_INET, 0, 0, 0, 254, protocol, 0, 1, flags)
     hop = struct.pack("=HBBi", 8, flags & 0xFF, 0, 1)
-    return header + attribute(7, address_bytes("192.0.2.100")) + attribute(9, hop + hop)
+    return header + encode_attribute(7, pack_address("192.0.2.100")) + encode_attribute(9, hop + hop)
 
 
 def test_route_is_saved_without_the_state_of_its_links() -> None:

@@ -30,7 +30,7 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
 @pytest.mark.parametrize(
     "words",
     [
-        *start.PATHS,
+        *start.STATUS_COMMAND_PATHS,
         "group show web",
         "explain group web",
         "node show node1",
@@ -60,4 +60,4 @@ def test_quick_start_leaves_outdated_states_to_the_command_line(
     monkeypatch.setenv("QUORATE_ROOT", str(line.root))
     for words in (["group", "list"], ["group", "list", "--json"]):
         with pytest.raises(ValueError, match="200"):
-            start.status_text(words)
+            start.fetch_status_output(words)

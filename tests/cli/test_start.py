@@ -16,7 +16,7 @@ from quorate.api import text_views
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.model import keys
 from quorate.model.resources.workload import GroupStatus, ResourceStatus
-from quorate.start import PATHS
+from quorate.start import STATUS_COMMAND_PATHS
 
 QUICK = """
 import sys
@@ -76,7 +76,7 @@ def complete(line: CommandLine, environment: Mapping[str, str]) -> dict[str, str
     return {**inherited, "LC_ALL": "C.UTF-8", "TERM": "xterm", "QUORATE_ROOT": str(line.root), **environment}
 
 
-@pytest.mark.parametrize("words", PATHS)
+@pytest.mark.parametrize("words", STATUS_COMMAND_PATHS)
 def test_status_command_prints_the_same_text_and_json_without_libraries(line: CommandLine, words: str) -> None:
     for command in (words, f"{words} --json"):
         assert run(line, QUICK, command) == (0, line.run(*command.split()).encode(), b"")

@@ -21,7 +21,7 @@ from quorate.adapters.worker.process import JOB_CANCEL_GRACE_S, WORKER_IDLE_TIME
 from quorate.control.execution.access import ANONYMOUS_CALLER, Role, require_role
 from quorate.model.problems import Refused
 from quorate.ports.worker import Worker, by_reference
-from quorate.runtime.threads import cpu_account
+from quorate.runtime.threads import cpu_time_callback
 
 LIMITS = WorkerLimits(time_s=1000, memory_mib=200, nice=1)
 ENDLESS = partial(re.compile("(a+)+b").match, "a" * 100)
@@ -84,9 +84,9 @@ async def test_callback_counts_for_the_caller_and_ends_with_the_job() -> None:
         finally:
             ended.set()
 
-    previous = cpu_account.set(steps_s.append)
+    previous = cpu_time_callback.set(steps_s.append)
     job = asyncio.create_task(MemoryWorker().run(methodcaller("__call__"), by_reference(read)))
-    cpu_account.reset(previous)
+    cpu_time_callback.reset(previous)
     await began.wait()
     assert sum(steps_s) >= 0.02
     job.cancel()

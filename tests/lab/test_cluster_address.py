@@ -10,7 +10,7 @@ import pytest
 from real_nodes.under_watch import Cluster, under_watch
 
 from quorate.lab.scenario import VIRTUAL_IP as SERVICE_ADDRESS
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("curl")]
 
@@ -39,7 +39,7 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
     profiles = tmp_path / "quorate/profiles"
     profiles.mkdir(parents=True)
     profile = profiles / "lab"
-    program = " ".join(python_module("quorate"))
+    program = " ".join(python_module_argv("quorate"))
 
     def ask(command: str) -> str:
         """Run a command on the machine of a client. Return its output, or "" if it fails."""
@@ -76,7 +76,7 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
 def test_validation_does_not_probe_service_addresses_because_their_next_owner_would_fail(cluster: Cluster) -> None:
     """Every viewer can ask for a validation, also again and again while a group moves."""
     owner = cluster.scenario.owner()
-    words = (sys.executable, "-c", PROBED_DURING_COMMAND, *python_module("quorate", "validate"))
+    words = (sys.executable, "-c", PROBED_DURING_COMMAND, *python_module_argv("quorate", "validate"))
     probed = set(cluster.execute(cluster.others(owner.name)[0], *words).split())
     assert f"{SERVICE_ADDRESS.rpartition('.')[0]}.{owner.number}" in probed, "the node's own address is checked"
     assert SERVICE_ADDRESS not in probed

@@ -24,7 +24,7 @@ from quorate.adapters.process.proc import stat_fields
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
-from quorate.runtime.process_setup import NICE
+from quorate.runtime.process_setup import DAEMON_NICE
 
 pytestmark = pytest.mark.etcd
 
@@ -112,8 +112,8 @@ def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
 def test_service_and_database_have_more_cpu_priority_than_resources(lab: Lab) -> None:
     found = backends.processes_by_role(lab.backend.processes(lab.machine(1)))
     assert {role: set(map(priority_of, found[role])) for role in ("service", "etcd", "host")} == {
-        "service": {(NICE, NICE)},
-        "etcd": {(NICE, NICE)},
+        "service": {(DAEMON_NICE, DAEMON_NICE)},
+        "etcd": {(DAEMON_NICE, DAEMON_NICE)},
         "host": {(0, 0)},
     }
     assert list(map(priority_of, sleepers(lab, 1))) == [(0, 0)]

@@ -15,7 +15,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 from quorate.lab import failover_phases
 from quorate.lab.scenario import GROUP_NAME, group_processes
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")
@@ -79,7 +79,7 @@ def test_group_fails_over_when_its_node_loses_power_and_returns_with_it(cluster:
         durations = lost["durations"]
         assert isinstance(durations, dict)
         assert min(durations[phase] for phase in ("detect_ms", "fence_ms", "start_ms")) > 0, "where the time went"
-        cluster.lab.power_on(PREFERRED_NODE, python_module("quorate"))
+        cluster.lab.power_on(PREFERRED_NODE, python_module_argv("quorate"))
         cluster.until_answering(PREFERRED_NODE)
         assert cluster.states(taker)[PREFERRED_NODE] == "up"
 

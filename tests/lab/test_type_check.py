@@ -11,7 +11,7 @@ import pytest
 from in_soak import first, variant
 
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 pytestmark = pytest.mark.root
 
@@ -44,7 +44,7 @@ class Faulty(ResourceType):
 
 def check(directory: Path, file: Path, *options: str) -> dict[str, tuple[str, str]]:
     """Run `quorate resource type check --lab`. Return fault and remedy of each broken rule, without mere advice."""
-    command = [*python_module("quorate"), "resource", "type", "check", str(file), "--lab", "--json", *options]
+    command = [*python_module_argv("quorate"), "resource", "type", "check", str(file), "--lab", "--json", *options]
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(LAB_DIRECTORY_ENV_VAR, str(directory / "lab"))
         done = subprocess.run(command, capture_output=True, text=True, check=False)

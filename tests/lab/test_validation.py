@@ -18,7 +18,7 @@ from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.settings import Settings
 from quorate.node.validation.initiator import measure_machines
 from quorate.node.validation.session import open_command_session
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 FIREWALL = """table inet firewall {
   chain arriving {
@@ -63,7 +63,7 @@ def test_machines_are_validated_before_they_are_members(tmp_path: Path, monkeypa
     try:
         lab = Lab.create("validation", 2, "fast", namespaces=True)
         block(lab, 2, "10.77.1.1")
-        answer = python_module("quorate", "validate", "--answer")
+        answer = python_module_argv("quorate", "validate", "--answer")
         openings = {
             machine.name: open_command_session(lab.backend.command(machine, answer))
             for machine in lab.plan.node_machines

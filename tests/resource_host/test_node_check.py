@@ -19,7 +19,7 @@ from quorate.model.resources.resource_type import resolve_properties
 from quorate.node.service.node_checks import PreflightRunner
 from quorate.resources import find_manifest
 from quorate.resources.loading.custom_types import types_directory
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 __all__ = ["cable"]
 
@@ -152,7 +152,7 @@ def test_nodes_that_ask_at_the_same_time_do_not_take_each_other_for_the_user(
     question = encode(
         PreflightRequest(type="ip_address", node="x", properties=resolve_properties(find_manifest("ip_address"), given))
     )
-    program = python_module("quorate.resource_host.node_check")
+    program = python_module_argv("quorate.resource_host.node_check")
     asking = [
         subprocess.Popen(("ip", "netns", "exec", end.name, *program), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         for end in cable
@@ -178,7 +178,7 @@ def test_address_is_free_until_another_machine_uses_it(cable: tuple[Namespace, N
         question = PreflightRequest(
             type="ip_address", node="node1", properties=resolve_properties(find_manifest("ip_address"), given)
         )
-        command = ("ip", "netns", "exec", owner.name, *python_module("quorate.resource_host.node_check"))
+        command = ("ip", "netns", "exec", owner.name, *python_module_argv("quorate.resource_host.node_check"))
         done = subprocess.run(command, input=encode(question), capture_output=True, check=True)
         return {one["code"]: (one["passed"], one.get("reason", "")) for one in json.loads(done.stdout)["checks"]}
 

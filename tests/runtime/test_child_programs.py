@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.runtime.child_programs import ChildProgram, ProgramResult, start_owned, stop_owned
+from quorate.runtime.child_programs import ChildProgram, ProgramResult, start_child_program, stop_child_program
 from quorate.runtime.threads import in_thread
 
 Run = Callable[[ChildProgram], Awaitable[ProgramResult]]
@@ -122,8 +122,8 @@ async def test_program_that_cannot_die_is_not_waited_for(tmp_path: Path) -> None
 
 
 async def test_owned_program_that_ignores_sigterm_is_killed() -> None:
-    process = await start_owned(("sh", "-c", "trap '' TERM; echo ready; exec sleep 600"), {}, line_bytes=100)
+    process = await start_child_program(("sh", "-c", "trap '' TERM; echo ready; exec sleep 600"), {}, line_bytes=100)
     assert process.stdout is not None
     assert await process.stdout.readline() == b"ready\n"
-    await stop_owned(process, 0.05)
+    await stop_child_program(process, 0.05)
     assert await process.wait() == -signal.SIGKILL

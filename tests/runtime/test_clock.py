@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.runtime.clock import running_time_s, set_pause_counter
+from quorate.runtime.clock import running_time_s, set_frozen_time_source
 
 
 def test_a_freeze_between_two_readings_is_not_running_time() -> None:
@@ -13,8 +13,8 @@ def test_a_freeze_between_two_readings_is_not_running_time() -> None:
         frozen_s = 30.0
         return 100.0
 
-    set_pause_counter(lambda: frozen_s)
+    set_frozen_time_source(lambda: frozen_s)
     try:
         assert running_time_s(read_after_freeze) == 70.0
     finally:
-        set_pause_counter(lambda: 0.0)
+        set_frozen_time_source(lambda: 0.0)

@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from quorate.runtime.disk_work import DiskExecutor
-from quorate.runtime.threads import Abandoned, Pool, in_thread, stop_if_abandoned, use_pool
+from quorate.runtime.threads import ThreadCancelled, ThreadLimiter, in_thread, raise_if_cancelled, use_thread_limiter
 
 
 async def turns() -> None:
@@ -16,14 +16,14 @@ async def turns() -> None:
         await asyncio.sleep(0)
 
 
-def start(pool: Pool | None, release: threading.Event) -> asyncio.Task[bool]:
-    with use_pool(pool):
+def start(pool: ThreadLimiter | None, release: threading.Event) -> asyncio.Task[bool]:
+    with use_thread_limiter(pool):
         return asyncio.create_task(in_thread(release.wait))
 
 
 async def test_full_pool_delays_its_own_tasks_and_those_of_the_pools_within_it_but_no_others() -> None:
-    outer, release, before = Pool(3), threading.Event(), set(threading.enumerate())
-    first, second = Pool(2, parent=outer), Pool(2, parent=outer)
+    outer, release, before = ThreadLimiter(3), threading.Event(), set(threading.enumerate())
+    first, second = ThreadLimiter(2, parent=outer), ThreadLimiter(2, parent=outer)
     hanging = [start(first, release) for _ in range(5)]
     await turns()
     assert len(set(threading.enumerate()) - before) == 2  # threads of former tests may end meanwhile
@@ -36,15 +36,15 @@ async def test_full_pool_delays_its_own_tasks_and_those_of_the_pools_within_it_b
 
 
 async def test_abandoned_work_keeps_its_place_until_it_has_ended() -> None:
-    pool, release, stopped = Pool(1), threading.Event(), []
+    pool, release, stopped = ThreadLimiter(1), threading.Event(), []
 
     def work() -> None:
         release.wait()
-        with pytest.raises(Abandoned):
-            stop_if_abandoned()
+        with pytest.raises(ThreadCancelled):
+            raise_if_cancelled()
         stopped.append(True)
 
-    with use_pool(pool):
+    with use_thread_limiter(pool):
         abandoned = asyncio.create_task(in_thread(work))
         await turns()
         abandoned.cancel()
@@ -70,8 +70,8 @@ async def test_work_on_a_disk_that_has_just_ended_does_not_hide_a_cancellation(r
 
 
 async def test_error_of_the_work_frees_its_place() -> None:
-    with use_pool(Pool(1)):
+    with use_thread_limiter(ThreadLimiter(1)):
         for _ in range(2):
             with pytest.raises(ZeroDivisionError):
                 await in_thread(divmod, 1, 0)
-        await in_thread(stop_if_abandoned)
+        await in_thread(raise_if_cancelled)

@@ -20,15 +20,15 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import check_proxy_password_exposure, load
 from quorate.runtime import process_setup
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.process_setup import NICE, can_raise_priority, export_proxy, raise_priority
-from quorate.runtime.proxy import STANDARD_VARIABLES, URL_VARIABLE, Proxy
+from quorate.runtime.process_setup import DAEMON_NICE, can_raise_priority, export_proxy, raise_priority
+from quorate.runtime.proxy import PROXY_URL_VARIABLE, STANDARD_PROXY_VARIABLES, Proxy
 from quorate.runtime.threads import in_thread
 
 PROXY = Proxy("http://proxy.invalid:3128", "Example.org, 10.0.0.0/8")
 
 
 def test_variables_of_the_site_reach_only_the_object_store(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("https_proxy", "AWS_ACCESS_KEY_ID", "ETCD_UNSAFE_NO_FSYNC", "GOGC", *PROXY.for_quorate()):
+    for name in ("https_proxy", "AWS_ACCESS_KEY_ID", "ETCD_UNSAFE_NO_FSYNC", "GOGC", *PROXY.quorate_variables()):
         monkeypatch.setenv(name, "unchosen")
     assert b"unchosen" not in ChildProgram(("env",), timeout_s=60).run_blocking().output
     for made in (process_setup.etcd_environment, process_setup.quorate_environment, process_setup.resource_environment):
@@ -42,14 +42,14 @@ def test_variables_of_the_site_reach_only_the_object_store(monkeypatch: pytest.M
 def test_program_leaves_the_cgroup_of_the_service_unless_it_is_urgent(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(process_setup.TOOLS_CGROUP, str(tmp_path))
+    monkeypatch.setenv(process_setup.TOOLS_CGROUP_VARIABLE, str(tmp_path))
     (procs := tmp_path / "cgroup.procs").touch()
     for is_urgent, written in ((True, b""), (False, b"0\n")):
         assert ChildProgram(("cat", str(procs)), timeout_s=60, is_urgent=is_urgent).run_blocking().output == written
     for name, problem in (("no-such-program", FileNotFoundError), (str(procs), PermissionError)):
         with pytest.raises(problem):
             ChildProgram((name,), timeout_s=60).run_blocking()
-    monkeypatch.setenv(process_setup.TOOLS_CGROUP, str(tmp_path / "gone"))
+    monkeypatch.setenv(process_setup.TOOLS_CGROUP_VARIABLE, str(tmp_path / "gone"))
     assert ChildProgram(("echo", "a  $b"), timeout_s=60, errors="in output").run_blocking().output == b"a  $b\n"
 
 
@@ -59,14 +59,18 @@ async def test_program_has_its_user_and_only_an_urgent_one_has_priority(*, is_ur
     nobody = pwd.getpwnam("nobody")
 
     def run() -> bytes:
-        os.setpriority(os.PRIO_PROCESS, 0, process_setup.NICE)  # only for this thread
+        os.setpriority(os.PRIO_PROCESS, 0, process_setup.DAEMON_NICE)  # only for this thread
         return (
             ChildProgram(("sh", "-c", "id -u; id -G; nice"), timeout_s=60, user=nobody, is_urgent=is_urgent)
             .run_blocking()
             .output
         )
 
-    assert [*map(int, (await in_thread(run)).split())] == [nobody.pw_uid, nobody.pw_gid, process_setup.NICE * is_urgent]
+    assert [*map(int, (await in_thread(run)).split())] == [
+        nobody.pw_uid,
+        nobody.pw_gid,
+        process_setup.DAEMON_NICE * is_urgent,
+    ]
 
 
 def test_listed_hosts_and_metadata_services_are_reached_directly() -> None:
@@ -86,7 +90,7 @@ def test_wrong_proxy_settings_are_refused_without_showing_the_password(url: str)
 
 
 async def test_only_the_fence_agents_of_clouds_get_the_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(URL_VARIABLE, PROXY.url)
+    monkeypatch.setenv(PROXY_URL_VARIABLE, PROXY.url)
     for agent in ("fence_aws", "fence_redfish"):
         (tmp_path / agent).write_text("#!/bin/sh\nenv\n")
         (tmp_path / agent).chmod(0o755)
@@ -113,13 +117,13 @@ def test_priority_rises_exactly_if_the_check_says_that_it_can() -> None:
     own = os.getpriority(os.PRIO_PROCESS, 0)
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, start_new_session=True) as child:
         raise_priority(child.pid)
-        assert os.getpriority(os.PRIO_PROCESS, child.pid) == (NICE if is_allowed else own)
+        assert os.getpriority(os.PRIO_PROCESS, child.pid) == (DAEMON_NICE if is_allowed else own)
     raise_priority(child.pid)  # a service that has crashed at once must not end the sentinel
     assert os.getpriority(os.PRIO_PROCESS, 0) == own
 
 
 def test_a_command_reaches_object_stores_through_the_proxy_of_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in STANDARD_VARIABLES:
+    for name in STANDARD_PROXY_VARIABLES:
         monkeypatch.setenv(name, "http://shell.example:1")
     export_proxy(Proxy())
     assert getproxies()["https"] == "http://shell.example:1"

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from quorate.runtime import tasks
-from quorate.runtime.tasks import FAILURE_TTL_S, Supervisor, first_of, start_task
+from quorate.runtime.tasks import FAILURE_TTL_S, Supervisor, first_completed, start_task
 
 
 @pytest.fixture(autouse=True)
@@ -74,7 +74,7 @@ async def test_first_of_ends_the_other_work_before_it_returns_or_raises() -> Non
             await asyncio.sleep(0)
             ended.append(True)
 
-    assert await first_of(endless(), asyncio.sleep(0, "first")) == "first"
+    assert await first_completed(endless(), asyncio.sleep(0, "first")) == "first"
     with pytest.raises(KeyError):
-        await first_of(endless(), fail(KeyError()))
+        await first_completed(endless(), fail(KeyError()))
     assert ended == [True, True]

@@ -156,7 +156,7 @@ HttpClient(False)
 
 
 def test_python_modules_are_started_only_by_the_module_programs() -> None:
-    """`python_module` leaves the working folder out of the search path.
+    """`python_module_argv` leaves the working folder out of the search path.
 
     With Python's `-m` alone, root would run the files of others in that folder.
     """

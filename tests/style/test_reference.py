@@ -20,8 +20,8 @@ from quorate.model.resources.workload import DisplayResourceState, GroupState
 from quorate.model.text.formatting import humanize_identifier
 from quorate.node.config.settings import SETTING_RANGES, Settings
 from quorate.node.sentinel.node_cgroups import NODE_CPU_WEIGHT
-from quorate.runtime.own_programs import RESTART_STATUS
-from quorate.runtime.process_setup import NICE, OOM_SCORE_ADJ
+from quorate.runtime.own_programs import RESTART_EXIT_STATUS
+from quorate.runtime.process_setup import DAEMON_NICE, DAEMON_OOM_SCORE_ADJ
 from quorate.schema.checks import ShownCheckState
 from quorate.schema.objects import NodeState
 from quorate.schema.resources import RunState
@@ -139,7 +139,7 @@ def test_systemd_waits_longer_than_a_clean_stop_of_a_node_takes() -> None:
 
 
 def test_systemd_unit_starts_a_node_again_that_restarts_itself() -> None:
-    assert f"\nRestartForceExitStatus={RESTART_STATUS}\n" in UNIT.read_text()
+    assert f"\nRestartForceExitStatus={RESTART_EXIT_STATUS}\n" in UNIT.read_text()
     assert "node run --can-restart\n" in UNIT.read_text()
 
 
@@ -172,8 +172,8 @@ def test_systemd_unit_takes_no_rights_from_programs_of_resources() -> None:
 def test_systemd_unit_gives_a_witness_host_the_priority_that_nodes_have() -> None:
     found = dict(re.findall(r"^(Nice|OOMScoreAdjust|CPUWeight)=(.+)$", WITNESS_UNIT.read_text(), re.MULTILINE))
     assert {name: int(value) for name, value in found.items()} == {
-        "Nice": NICE,
-        "OOMScoreAdjust": OOM_SCORE_ADJ,
+        "Nice": DAEMON_NICE,
+        "OOMScoreAdjust": DAEMON_OOM_SCORE_ADJ,
         "CPUWeight": NODE_CPU_WEIGHT,
     }
 

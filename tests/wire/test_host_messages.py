@@ -151,21 +151,21 @@ def test_probes_and_announcements_name_the_address_and_the_machine_that_claims_i
 
 def test_lease_renewal_deletes_and_adds_the_element_of_each_family_in_one_batch() -> None:
     data = rules.build_batch(rules.build_renew_messages("quorate", rules.NFT_FAMILIES, 1400), sequence=5)
-    messages = netlink.parse(data)
+    messages = netlink.parse_messages(data)
     assert [message.kind for message in messages] == [0x10, *[0xA0E, 0xA0C] * 3, 0x11]
     assert [message.body[0] for message in messages] == [0, 2, 2, 3, 3, 10, 10, 0]
     assert [message.sequence for message in messages] == list(range(5, 13))
-    acknowledged = [bool(message.flags & netlink.ACKNOWLEDGE) for message in messages]
+    acknowledged = [bool(message.flags & netlink.NLM_F_ACK) for message in messages]
     assert acknowledged == [False] * 6 + [True, False]
     assert struct.pack(">Q", 1400) in messages[2].body
 
 
 def test_netlink_addresses_and_attributes_are_read_as_they_were_written() -> None:
-    assert netlink.address_text(netlink.address_bytes("192.0.2.1")) == "192.0.2.1"
+    assert netlink.format_address(netlink.pack_address("192.0.2.1")) == "192.0.2.1"
     for wrong in ("1.2.3", "1.2.3.256", "x"):
         with pytest.raises(ValueError, match=r"\w"):
-            netlink.address_bytes(wrong)
-    packed = netlink.text(1, "abc") + netlink.nested(2, netlink.attribute(7, b"x"))
-    assert netlink.attributes(packed)[1] == b"abc\0"
-    assert netlink.attributes(netlink.attributes(packed)[2]) == {7: b"x"}
-    assert netlink.parse(b"\x05\x00") == []
+            netlink.pack_address(wrong)
+    packed = netlink.encode_string(1, "abc") + netlink.encode_nested(2, netlink.encode_attribute(7, b"x"))
+    assert netlink.parse_attributes(packed)[1] == b"abc\0"
+    assert netlink.parse_attributes(netlink.parse_attributes(packed)[2]) == {7: b"x"}
+    assert netlink.parse_messages(b"\x05\x00") == []

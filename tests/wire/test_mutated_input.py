@@ -312,8 +312,8 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (arp.build_probe(MAC, "10.0.0.1"), ndp.build_probe(MAC, "fd00::1")),
     ),
     "kernel": Parser(
-        lambda data: [netlink.attributes(message.body) for message in netlink.parse(data)],
-        (netlink.build(1, 2, 3, netlink.text(1, "eth0")),),
+        lambda data: [netlink.parse_attributes(message.body) for message in netlink.parse_messages(data)],
+        (netlink.encode_message(1, 2, 3, netlink.encode_string(1, "eth0")),),
         (ValueError, struct.error),
     ),
 }

@@ -24,9 +24,9 @@ from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
-from quorate.runtime.process_setup import fixed_environment
+from quorate.runtime.process_setup import minimal_environment
 from quorate.runtime.proxy import Proxy
-from quorate.runtime.threads import in_thread, stop_if_abandoned
+from quorate.runtime.threads import in_thread, raise_if_cancelled
 from quorate.runtime.tls_socket import patch_socket_leak
 
 if TYPE_CHECKING:
@@ -112,7 +112,7 @@ class _LimitedReader(io.RawIOBase):
         if self._left_bytes <= 0:
             raise OSError(f"the response is larger than {MAX_RESPONSE_BYTES} bytes")
         while (left_s := self._deadline_s - boot_time_s()) > 0:
-            stop_if_abandoned()
+            raise_if_cancelled()
             self._connection.settimeout(min(left_s, 0.5))
             with contextlib.suppress(TimeoutError):
                 count = self._connection.recv_into(buffer)
@@ -169,7 +169,7 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
             max_bytes=MAX_RESPONSE_BYTES,
             keep_tail=True,
             input=encode(message),
-            environment=fixed_environment(account) | Proxy.from_environment().for_programs(),
+            environment=minimal_environment(account) | Proxy.from_environment().standard_variables(),
             directory="/",
             user=account,
             linger_s=DELIVERY_TIMEOUT_S,  # a script can leave the sending to a program in the background

@@ -18,7 +18,7 @@ from quorate.model.security.secret_mask import SecretMask, decode_complete_lines
 from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.ports.fencing import FenceAgentResult
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.process_setup import fixed_environment
+from quorate.runtime.process_setup import minimal_environment
 from quorate.runtime.proxy import Proxy
 
 CLOUD_FENCE_AGENTS: Final = frozenset(
@@ -59,8 +59,8 @@ class FenceAgentRunner:
                 keep_tail=True,
                 input=lines.encode(),
                 errors="in output",
-                environment=fixed_environment()
-                | (Proxy.from_environment().for_programs() if agent in CLOUD_FENCE_AGENTS else {}),
+                environment=minimal_environment()
+                | (Proxy.from_environment().standard_variables() if agent in CLOUD_FENCE_AGENTS else {}),
                 is_urgent=True,
                 directory="/",
                 linger_s=timeout_s,  # a child of the agent may still be powering off the node

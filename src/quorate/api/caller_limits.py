@@ -16,8 +16,8 @@ from starlette.requests import ClientDisconnect
 from quorate.control.execution.access import Caller, Role
 from quorate.model.problems import Refused, error
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.tasks import first_of
-from quorate.runtime.threads import Pool, cpu_account, use_pool, with_cpu_accounting
+from quorate.runtime.tasks import first_completed
+from quorate.runtime.threads import ThreadLimiter, cpu_time_callback, use_thread_limiter, with_cpu_accounting
 
 T = TypeVar("T")
 
@@ -40,10 +40,10 @@ _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
 
 
 class _CallerUsage:
-    def __init__(self, role: Role, threads: Pool) -> None:
+    def __init__(self, role: Role, threads: ThreadLimiter) -> None:
         self.open_requests = 0
         self._role = role
-        self._threads = Pool(THREADS_PER_CALLER, parent=threads) if role in _LIMITED else threads
+        self._threads = ThreadLimiter(THREADS_PER_CALLER, parent=threads) if role in _LIMITED else threads
         self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS)
         self._turn = asyncio.Lock()
         self._used_until_s = 0.0
@@ -55,8 +55,8 @@ class _CallerUsage:
         is_counted = self._role is Role.VIEWER or (self._role is Role.OPERATOR and only_reads)
         async with self._running if is_counted else contextlib.nullcontext():
             await self.wait_for_turn()
-            cpu_account.set(self.charge)  # each request has its own task
-            with use_pool(self._threads):
+            cpu_time_callback.set(self.charge)  # each request has its own task
+            with use_thread_limiter(self._threads):
                 return await with_cpu_accounting(work(), self.charge)
 
     async def wait_for_turn(self) -> None:
@@ -84,7 +84,7 @@ class CallerLimiter:
     """Tracks each caller's requests on one node, and assigns thread pools."""
 
     def __init__(self) -> None:
-        self._threads_of = {role: Pool(maximum) for role, maximum in THREADS_PER_ROLE.items()}
+        self._threads_of = {role: ThreadLimiter(maximum) for role, maximum in THREADS_PER_ROLE.items()}
         self._shares: dict[tuple[str, Role, bool], _CallerUsage] = {}
         """Never deleted, because a share records the CPU time used. Only administrators can create names."""
 
@@ -116,7 +116,7 @@ class CancelOnDisconnect:
 
     async def run(self, work: Coroutine[Any, Any, T]) -> T:
         """Return the result of `work`. Raise ClientDisconnect if a disconnect cancelled it."""
-        return await first_of(work, self._wait())
+        return await first_completed(work, self._wait())
 
     async def _wait(self) -> Any:  # noqa: ANN401 - it never returns
         await self._closed.wait()

@@ -12,7 +12,7 @@ import click
 
 from quorate.cli.session import reject_empty
 from quorate.cli.terminal import echo
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements
@@ -54,7 +54,7 @@ class SshSettings(NamedTuple):
         if host_name_of(host) in {socket.gethostname(), "localhost"} and (
             host == host_name_of(host) or os.geteuid() == 0
         ):
-            own = python_module("quorate", *words[1:]) if words[0] == "quorate" else words
+            own = python_module_argv("quorate", *words[1:]) if words[0] == "quorate" else words
             return (*(sudo if os.geteuid() else ()), *own)
         return (*shlex.split(self.command), host, "--", *sudo, *map(shlex.quote, words))
 

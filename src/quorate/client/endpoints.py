@@ -150,7 +150,7 @@ def no_connection_problem(why: str, endpoints: list[Endpoint], unknown: str = ""
         return error("server_key_unknown", where="endpoint", endpoint=unknown)
     if context := next((endpoint.context for endpoint in endpoints if endpoint.context is not None), None):
         with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is corrupt
-            begin, end = parse_certificate(base64.b64decode(context.certificate.split("-----")[2])).period
+            begin, end = parse_certificate(base64.b64decode(context.certificate.split("-----")[2])).validity_period
             if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
                 return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
     local = local_socket()

@@ -115,7 +115,7 @@ def _pinned_ca(host: str, port: int, fingerprint: bytes) -> str:
 
 def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
     try:
-        begins, ends = zip(*(parse_certificate(one).period for one in certificates), strict=True)
+        begins, ends = zip(*(parse_certificate(one).validity_period for one in certificates), strict=True)
     except ValueError as problem:
         raise OSError(f"its certificate cannot be read: {problem}") from problem
     now = time.strftime(TIME_FORMAT, time.gmtime())

@@ -17,7 +17,7 @@ from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import GROUP_NAME, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 OUTAGE_TOLERANCE_MS = 1000.0
 """How far an outage may exceed the maximum failover time, in ms, because one host runs all nodes."""
@@ -80,7 +80,7 @@ class Demo:
         lab = self.scenario.lab
         for machine in lab.plan.node_machines:
             if not processes_by_role(lab.backend.processes(machine)):
-                lab.bootstrap(lambda _: None, python_module("quorate")).run(machine)
+                lab.bootstrap(lambda _: None, python_module_argv("quorate")).run(machine)
         self.scenario.wait_until(
             "all voters are up again", lambda: self.scenario.has_voters_up(self.scenario.voters), 60.0
         )
@@ -152,7 +152,7 @@ class WebServerDemo(Demo):
 
     def power_on_and_wait(self, name: str) -> float:
         """Power on a node, and wait until it serves the group. Return the time at which the wait started."""
-        self.scenario.lab.power_on(name, program=python_module("quorate"))
+        self.scenario.lab.power_on(name, program=python_module_argv("quorate"))
         before = boot_time_s()
         self.scenario.wait_until(
             f"the group responds from {name} again", lambda: self.scenario.serving_node() == name, 30.0

@@ -23,7 +23,7 @@ from quorate.adapters.process.proc import process_state
 from quorate.lab import commands
 from quorate.lab.plan import Machine
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 PROCESS_MODULES: Final = {
     "sentinel": "quorate.node.sentinel.sentinel",
@@ -193,7 +193,8 @@ def process_role(arguments: Sequence[str]) -> str | None:
     if arguments and Path(arguments[0]).name == "etcd":
         return "quorum" if f"--name={QUORUM_MEMBER_NAME}" in arguments else "etcd"
     return next(
-        (role for role, module in PROCESS_MODULES.items() if tuple(arguments[2:4]) == python_module(module)[2:]), None
+        (role for role, module in PROCESS_MODULES.items() if tuple(arguments[2:4]) == python_module_argv(module)[2:]),
+        None,
     )
 
 

@@ -15,9 +15,9 @@ from collections.abc import Mapping, Sequence
 from typing import BinaryIO, Final
 
 from quorate.model.base import Value, encode
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
-QUORATE_ARGV: Final = python_module("quorate")
+QUORATE_ARGV: Final = python_module_argv("quorate")
 """The argv prefix of the commands that this module can run."""
 
 
@@ -73,7 +73,7 @@ def _fork_server() -> socket.socket:
     """Start the fork server, which imports `quorate` once. Return the socket for sending commands."""
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with there:
-        argv = python_module("quorate.cli.forked_commands", str(there.fileno()))
+        argv = python_module_argv("quorate.cli.forked_commands", str(there.fileno()))
         process = subprocess.Popen(argv, pass_fds=[there.fileno()], stdin=subprocess.DEVNULL, start_new_session=True)
 
     def stop() -> None:

@@ -30,7 +30,7 @@ from quorate.lab.plan import (
 )
 from quorate.lab.switch import Switch
 from quorate.runtime.overriding import override
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 _JOIN: Final = read_script(__file__, "join-cgroup")
@@ -65,7 +65,7 @@ class NamespaceBackend(SharedKernelBackend):
         self._create_cgroups(self._cgroup_of(machine), self._command_cgroup(machine))
         directory = self._directory / machine.name
         directory.mkdir(exist_ok=True)
-        argv = python_module(
+        argv = python_module_argv(
             "quorate.lab.init_process", machine.name, str(directory), str(self._directory / LEDGER_FILE)
         )
         if systemd:

@@ -56,7 +56,7 @@ from quorate.resource_host.type_code import safe_text
 from quorate.resource_host.type_limits import TypeLimits
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_ocf_agent_type
-from quorate.runtime.clock import boot_time_s, paused_s, set_pause_counter
+from quorate.runtime.clock import boot_time_s, set_frozen_time_source, total_frozen_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Promotion
@@ -82,7 +82,7 @@ class ResourceHostRunner:
         self._lease = lease = LeaseReader(settings.lease) if settings.lease is not None else None
         if lease is not None:
             before_s = lease.read().suspended_s
-            set_pause_counter(lambda: lease.read().suspended_s - before_s)
+            set_frozen_time_source(lambda: lease.read().suspended_s - before_s)
         self._paused_s = 0.0
         self.calls = CallTable()
         self.known_secrets = SecretRegistry()
@@ -273,7 +273,7 @@ class ResourceHostRunner:
 
     def handle_resume(self) -> None:
         """After a freeze, terminate the resources that the sentinel has killed, so they are not reported as failed."""
-        if self._lease is not None and (total_s := paused_s()) != self._paused_s:
+        if self._lease is not None and (total_s := total_frozen_s()) != self._paused_s:
             self._paused_s = total_s
             self._on_lease_expired(frozenset(self._instances) - self._lease.kept_resources())
 

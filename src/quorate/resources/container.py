@@ -250,7 +250,7 @@ class Container(SandboxedService):
 
     async def _podman(self, *argv: str, timeout_ms: int = PODMAN_TIMEOUT_MS) -> CallEnd:
         assert self._sandbox is not None
-        proxy = Proxy.from_environment().for_programs() if argv[0] == "pull" else {}
+        proxy = Proxy.from_environment().standard_variables() if argv[0] == "pull" else {}
         program = Program(arguments=("podman", *argv), environment=proxy, user="", uses_cluster=False)
         return await self._sandbox.call(program, limit_ms=timeout_ms)
 

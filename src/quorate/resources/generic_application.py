@@ -30,7 +30,7 @@ from quorate.resources.shared_properties import (
 )
 from quorate.resources.stray_process import find_unmanaged_process
 from quorate.runtime.overriding import override
-from quorate.runtime.tasks import first_of
+from quorate.runtime.tasks import first_completed
 from quorate.sdk.facilities import CannotLimit, CannotStart, Program, ProgramEnd, RunningProgram
 from quorate.sdk.files import SmallFile
 from quorate.sdk.outside_process import OutsideProcess
@@ -260,7 +260,7 @@ class GenericApplication(ResourceType):
         self._program = None
 
     async def _wait_while_running(self, program: RunningProgram, work: Coroutine[object, object, None]) -> None:
-        await first_of(work, program.wait())
+        await first_completed(work, program.wait())
 
     @override
     async def terminate(self) -> None:

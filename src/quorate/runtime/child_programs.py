@@ -25,10 +25,10 @@ from quorate.runtime.process_setup import launch_prefix, tool_environment
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
 
-MAX_BYTES: Final = 1_000_000
+DEFAULT_MAX_OUTPUT_BYTES: Final = 1_000_000
 KILL_TIMEOUT_S: Final = 1.0
 """Seconds to wait for a killed process, which cannot die while in uninterruptible disk sleep."""
-_STEP_S: Final = 0.1
+_POLL_INTERVAL_S: Final = 0.1
 _ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dropped": subprocess.DEVNULL}
 
 
@@ -50,7 +50,7 @@ class ChildProgram:
     argv: Sequence[str]
     _: KW_ONLY
     timeout_s: float
-    max_bytes: int = MAX_BYTES
+    max_bytes: int = DEFAULT_MAX_OUTPUT_BYTES
     """Maximum size of stdout and of stderr. The program is killed if it prints more."""
     keep_tail: bool = False
     """If set, keep the last `max_bytes` of excess output instead of killing the program."""
@@ -63,7 +63,7 @@ class ChildProgram:
     user: pwd.struct_passwd | None = None
     """Run as this user, with its primary group only. Without root, the user does not change."""
     descriptors: tuple[int, ...] = ()
-    linger_s: float = _STEP_S
+    linger_s: float = _POLL_INTERVAL_S
     """Seconds that children may keep the output open after the program has exited."""
     leaves_children: bool = False
     """Do not kill the children after a normal exit. They may be daemons, like those that `mount` starts."""
@@ -94,15 +94,15 @@ class ChildProgram:
         return run.result()
 
     def run_blocking(self) -> ProgramResult:
-        """Like `run`, but blocking. Raises Abandoned if the task that awaits this thread is cancelled."""
+        """Like `run`, but blocking. Raises ThreadCancelled if the task that awaits this thread is cancelled."""
         threads = sys.modules.get("quorate.runtime.threads")  # it loads asyncio; without it, no work is abandoned
         with contextlib.ExitStack() as owned:
             run = _Run(self, owned)
             try:
                 for wait_s in run.run_steps():
-                    run.events.poll(min(wait_s, _STEP_S))
+                    run.events.poll(min(wait_s, _POLL_INTERVAL_S))
                     if threads is not None:
-                        threads.stop_if_abandoned()
+                        threads.raise_if_cancelled()
             finally:
                 for wait_s in run.kill_steps():
                     run.events.poll(wait_s)
@@ -188,7 +188,7 @@ class _Run:
             self._close(number)
         deadline_s = boot_time_s() + KILL_TIMEOUT_S
         while self._process.poll() is None and (self._program.must_reap or boot_time_s() < deadline_s):
-            yield _STEP_S
+            yield _POLL_INTERVAL_S
 
     def _kill(self) -> None:
         if self._process.returncode is None:  # the process group ID cannot be reused until the process is reaped
@@ -207,7 +207,7 @@ class _Run:
         )
 
 
-async def start_owned(
+async def start_child_program(
     argv: Sequence[str],
     environment: Mapping[str, str],
     *,
@@ -217,7 +217,7 @@ async def start_owned(
 ) -> Process:
     """Start a long-running subprocess that is killed if this process exits. Raises OSError.
 
-    Stop it with `stop_owned`. It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has no
+    Stop it with `stop_child_program`. It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has no
     terminal and is connected through pipes, for lines of at most this length.
     """
     import asyncio
@@ -230,7 +230,7 @@ async def start_owned(
     )  # fmt: skip
 
 
-async def stop_owned(process: Process, timeout_s: float) -> None:
+async def stop_child_program(process: Process, timeout_s: float) -> None:
     """Stop a subprocess with SIGTERM, then with SIGKILL after `timeout_s` or on cancellation."""
     import asyncio
 

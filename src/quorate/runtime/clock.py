@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-_pauses: list[Callable[[], float]] = []
+_frozen_time_source: list[Callable[[], float]] = []
 
 
 def boot_time_s() -> float:
@@ -13,19 +13,19 @@ def boot_time_s() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-def set_pause_counter(total_s: Callable[[], float]) -> None:
+def set_frozen_time_source(total_s: Callable[[], float]) -> None:
     """Register the callback that returns how long this process has been frozen, for `running_time_s`."""
-    _pauses[:] = [total_s]
+    _frozen_time_source[:] = [total_s]
 
 
-def paused_s() -> float:
+def total_frozen_s() -> float:
     """Return how long this process has been frozen in total. Only resource hosts are, while the lease is lost."""
-    return _pauses[0]() if _pauses else 0.0
+    return _frozen_time_source[0]() if _frozen_time_source else 0.0
 
 
 def running_time_s(clock: Callable[[], float] = boot_time_s) -> float:
     """Return a clock's time minus the time that this process was frozen. Never use it for lease deadlines."""
     while True:
-        before_s, now_s = paused_s(), clock()
-        if paused_s() == before_s:
+        before_s, now_s = total_frozen_s(), clock()
+        if total_frozen_s() == before_s:
             return now_s - before_s

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import urlencode, urlsplit
 
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, wants_more
+from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, should_read_more
 from quorate.runtime.overriding import override
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 CHUNK_BYTES: Final = 1 << 16
 MAX_HEADERS: Final = 100
-KEEPALIVE_S: Final = 4.0
+KEEPALIVE_TIMEOUT_S: Final = 4.0
 """Maximum idle time of a reused connection. The server could close an older one just as a request is sent."""
 
 
@@ -109,7 +109,7 @@ class DirectHttpClient:
         """Send a request and return the response. Raises NoResponse."""
         content = bytearray()
         with self.stream(request, deadline_s=boot_time_s() + request.timeout_s) as (status, parts):
-            while wants_more(request, content) and (part := next(parts, None)) is not None:
+            while should_read_more(request, content) and (part := next(parts, None)) is not None:
                 content += part
         return HttpResponse(status, bytes(content[: request.max_bytes]))
 
@@ -117,7 +117,7 @@ class DirectHttpClient:
     def stream(self, request: HttpRequest, deadline_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Stream a response: yield its status code and an iterator of chunks. Raises NoResponse."""
         with _translate_errors(was_sent=False):
-            connection = self._kept_connection() or self._connect(request)
+            connection = self._idle_connection() or self._connect(request)
         read_timeout_s, is_kept = request.read_timeout_s or request.timeout_s, False
         try:
             with _translate_errors(was_sent=True):
@@ -132,13 +132,13 @@ class DirectHttpClient:
             else:
                 connection.close()
 
-    def _kept_connection(self) -> socket.socket | None:
+    def _idle_connection(self) -> socket.socket | None:
         with contextlib.suppress(IndexError):
             while True:
                 connection, since_s = self._unused.pop()
                 poll = select.poll()
                 poll.register(connection, select.POLLIN)
-                if boot_time_s() < since_s + KEEPALIVE_S and not poll.poll(0):  # readable would mean EOF
+                if boot_time_s() < since_s + KEEPALIVE_TIMEOUT_S and not poll.poll(0):  # readable would mean EOF
                     return connection
                 connection.close()
         return None

@@ -16,7 +16,7 @@ from typing import Any, Final
 import httpx2
 
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, wants_more
+from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, should_read_more
 from quorate.runtime.tls_socket import patch_socket_leak
 
 # httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
@@ -64,7 +64,7 @@ class HttpClient:
                 tls = response.extensions["network_stream"].get_extra_info("ssl_object")
                 certificate = (tls and tls.getpeercert(binary_form=True)) or b""
                 async with contextlib.aclosing(response.aiter_raw()) as parts:
-                    while wants_more(request, content) and (part := await anext(parts, None)) is not None:
+                    while should_read_more(request, content) and (part := await anext(parts, None)) is not None:
                         content += part
         return HttpResponse(response.status_code, bytes(content[: request.max_bytes]), certificate)
 
@@ -102,7 +102,7 @@ class BlockingHttpClient:
         try:
             with _translate_errors(), self._http.stream(**_options(request, _limit_reading)) as response:
                 parts = response.iter_raw()
-                while wants_more(request, content) and (part := next(parts, None)) is not None:
+                while should_read_more(request, content) and (part := next(parts, None)) is not None:
                     content += part
         finally:
             _deadline_s.reset(previous)

@@ -48,7 +48,7 @@ class HttpResponse:
     certificate: bytes = b""
 
 
-def wants_more(request: HttpRequest, content: bytearray) -> bool:
+def should_read_more(request: HttpRequest, content: bytearray) -> bool:
     """Return True if more of the response should be read. Raises NoResponse if it is too large."""
     if len(content) > request.max_bytes and not request.truncate:
         raise NoResponse(f"the response is larger than {request.max_bytes} bytes")

@@ -11,15 +11,15 @@ import struct
 from dataclasses import dataclass
 from typing import Final
 
-REQUEST: Final = 0x1
-ACKNOWLEDGE: Final = 0x4
-DUMP: Final = 0x300
-REPLACE: Final = 0x100
-CREATE: Final = 0x400
-APPEND: Final = 0x800
+NLM_F_REQUEST: Final = 0x1
+NLM_F_ACK: Final = 0x4
+NLM_F_DUMP: Final = 0x300
+NLM_F_REPLACE: Final = 0x100
+NLM_F_CREATE: Final = 0x400
+NLM_F_APPEND: Final = 0x800
 
-ERROR: Final = 2
-DONE: Final = 3
+NLMSG_ERROR: Final = 2
+NLMSG_DONE: Final = 3
 
 _HEADER = struct.Struct("=IHHII")
 _ATTRIBUTE = struct.Struct("=HH")
@@ -43,27 +43,27 @@ class Message:
         return -int(_ERROR_NUMBER.unpack_from(self.body)[0])
 
 
-def build(kind: int, flags: int, sequence: int, body: bytes) -> bytes:
+def encode_message(kind: int, flags: int, sequence: int, body: bytes) -> bytes:
     """Encode a netlink message. The sender's port ID is 0, because the kernel does not need it."""
     return _HEADER.pack(_HEADER.size + len(body), kind, flags, sequence, 0) + body + _padding(len(body))
 
 
-def attribute(kind: int, value: bytes) -> bytes:
+def encode_attribute(kind: int, value: bytes) -> bytes:
     """Return one attribute of a netlink message as bytes."""
     return _ATTRIBUTE.pack(_ATTRIBUTE.size + len(value), kind) + value + _padding(len(value))
 
 
-def nested(kind: int, *attributes: bytes) -> bytes:
+def encode_nested(kind: int, *children: bytes) -> bytes:
     """Return an attribute that contains other attributes."""
-    return attribute(kind | _NESTED, b"".join(attributes))
+    return encode_attribute(kind | _NESTED, b"".join(children))
 
 
-def text(kind: int, value: str) -> bytes:
+def encode_string(kind: int, value: str) -> bytes:
     """Encode a NUL-terminated string attribute."""
-    return attribute(kind, value.encode() + b"\0")
+    return encode_attribute(kind, value.encode() + b"\0")
 
 
-def parse(data: bytes) -> list[Message]:
+def parse_messages(data: bytes) -> list[Message]:
     """Return the netlink messages in one datagram. An incomplete message and everything after it are left out."""
     messages: list[Message] = []
     start = 0
@@ -76,12 +76,12 @@ def parse(data: bytes) -> list[Message]:
     return messages
 
 
-def attributes(data: bytes) -> dict[int, bytes]:
+def parse_attributes(data: bytes) -> dict[int, bytes]:
     """Parse attributes into a dict by type. For a repeated type, the last one wins."""
-    return dict(attribute_list(data))
+    return dict(parse_attribute_list(data))
 
 
-def attribute_list(data: bytes) -> list[tuple[int, bytes]]:
+def parse_attribute_list(data: bytes) -> list[tuple[int, bytes]]:
     """Parse attributes into a list of (type, value), in order."""
     found: list[tuple[int, bytes]] = []
     start = 0
@@ -94,7 +94,7 @@ def attribute_list(data: bytes) -> list[tuple[int, bytes]]:
     return found
 
 
-def address_bytes(address: str) -> bytes:
+def pack_address(address: str) -> bytes:
     """Return an IPv4 address as four bytes, or an IPv6 address as sixteen. Raises ValueError."""
     if ":" in address:
         return _bytes6(address)
@@ -104,7 +104,7 @@ def address_bytes(address: str) -> bytes:
     return value
 
 
-def address_text(value: bytes) -> str:
+def format_address(value: bytes) -> str:
     """Format four bytes as an IPv4 address, or sixteen as a compressed IPv6 address (RFC 5952)."""
     if len(value) == 4:
         return ".".join(str(byte) for byte in value)

@@ -10,17 +10,17 @@ from __future__ import annotations
 import sys
 from typing import Final
 
-RESTART_STATUS: Final = 6
+RESTART_EXIT_STATUS: Final = 6
 """The exit status with which a node requests a restart from its supervisor.
 
 It must match `RestartForceExitStatus` in quorate.service."""
 
 
-def python_module(name: str, *arguments: str) -> tuple[str, ...]:
+def python_module_argv(name: str, *arguments: str) -> tuple[str, ...]:
     """Return the command line that runs a module of this package."""
     return (sys.executable, "-I" if sys.flags.isolated else "-P", "-m", name, *arguments)
 
 
-def start_command(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
+def start_command_hint(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
     """Return the command that a user runs to start a unit: systemctl if packaged, or else `without_systemd`."""
     return f"systemctl enable --now {unit}" if sys.flags.isolated else without_systemd

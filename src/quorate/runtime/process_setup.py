@@ -22,14 +22,14 @@ from typing import Final
 from quorate.runtime import proxy
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-NICE: Final = -10
+DAEMON_NICE: Final = -10
 """Nice value of the daemon and etcd: about nine times the CPU share of an ordinary process."""
-OOM_SCORE_ADJ: Final = -900
+DAEMON_OOM_SCORE_ADJ: Final = -900
 """oom_score_adj of the daemon and etcd, so that the OOM killer picks resources first."""
 
 SYSTEM_PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
-LOCAL_PATH: Final = f"/usr/local/sbin:/usr/local/bin:{SYSTEM_PATH}"
-TOOLS_CGROUP: Final = "QUORATE_TOOLS_CGROUP"
+PATH_WITH_USR_LOCAL: Final = f"/usr/local/sbin:/usr/local/bin:{SYSTEM_PATH}"
+TOOLS_CGROUP_VARIABLE: Final = "QUORATE_TOOLS_CGROUP"
 """Environment variable in which the sentinel passes the daemon the cgroup for non-urgent programs."""
 
 _NODE_MARKS: Final = ("QUORATE_ROOT", "QUORATE_LAB*")
@@ -43,19 +43,19 @@ _LEAVE_NODE: Final = read_script(__file__, "leave-node")
 
 
 def _inherited(*patterns: str) -> dict[str, str]:
-    names = os.environ.keys() - {TOOLS_CGROUP, proxy.URL_VARIABLE, proxy.BYPASS_VARIABLE}
+    names = os.environ.keys() - {TOOLS_CGROUP_VARIABLE, proxy.PROXY_URL_VARIABLE, proxy.NO_PROXY_VARIABLE}
     return {name: os.environ[name] for name in sorted(names) if any(fnmatchcase(name, one) for one in patterns)}
 
 
-def fixed_environment(account: pwd.struct_passwd | None = None) -> dict[str, str]:
+def minimal_environment(account: pwd.struct_passwd | None = None) -> dict[str, str]:
     """Return a minimal environment that inherits nothing, for a fence agent or a command run as `account`."""
-    own = {"PATH": LOCAL_PATH, "HOME": account.pw_dir, "USER": account.pw_name} if account is not None else {}
+    own = {"PATH": PATH_WITH_USR_LOCAL, "HOME": account.pw_dir, "USER": account.pw_name} if account is not None else {}
     return {"PATH": SYSTEM_PATH, "LC_ALL": "C.UTF-8", **own}
 
 
 def tool_environment() -> dict[str, str]:
     """Return the environment of a system tool, such as `mount`."""
-    return fixed_environment() | _inherited("PATH", "TZ", *_NODE_MARKS)
+    return minimal_environment() | _inherited("PATH", "TZ", *_NODE_MARKS)
 
 
 def etcd_environment() -> dict[str, str]:
@@ -65,7 +65,7 @@ def etcd_environment() -> dict[str, str]:
 
 def resource_environment() -> dict[str, str]:
     """Return the base environment of a resource's programs: only PATH and LANG."""
-    return {"PATH": LOCAL_PATH, "LANG": "C.UTF-8", **_inherited("PATH", "LANG")}
+    return {"PATH": PATH_WITH_USR_LOCAL, "LANG": "C.UTF-8", **_inherited("PATH", "LANG")}
 
 
 def quorate_environment() -> dict[str, str]:
@@ -75,16 +75,16 @@ def quorate_environment() -> dict[str, str]:
 
 def daemon_environment(chosen: proxy.Proxy) -> dict[str, str]:
     """Return the environment of the Quorate daemon, including cloud credentials and the settings for a proxy."""
-    standard = chosen.for_programs() or _inherited(*proxy.STANDARD_VARIABLES)
-    return _inherited(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.for_quorate() | standard
+    standard = chosen.standard_variables() or _inherited(*proxy.STANDARD_PROXY_VARIABLES)
+    return _inherited(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.quorate_variables() | standard
 
 
 def export_proxy(chosen: proxy.Proxy) -> None:
     """Put the standard proxy variables into `os.environ`, so that a CLI command can reach object stores."""
-    os.environ.update(chosen.for_programs())
+    os.environ.update(chosen.standard_variables())
 
 
-def callers_environment() -> dict[str, str]:
+def full_environment() -> dict[str, str]:
     """Return the full environment, for a program such as `ssh` that the CLI runs on the user's behalf."""
     return dict(os.environ)
 
@@ -97,7 +97,7 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
     """
     prefix: tuple[str, ...] = ()
     nice = 0 if is_urgent else max(0, -os.getpriority(os.PRIO_PROCESS, 0))
-    cgroup = "" if is_urgent else os.environ.get(TOOLS_CGROUP, "")
+    cgroup = "" if is_urgent else os.environ.get(TOOLS_CGROUP_VARIABLE, "")
     if nice or cgroup:
         prefix += shell_command(_LEAVE_NODE, cgroup)
     if account is not None and os.geteuid() == 0:
@@ -108,7 +108,7 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
 
 def raise_priority(process: int | None = None) -> None:
     """Raise the priority of a process (by default this one) and its future children, if permitted."""
-    _set_priority(NICE, OOM_SCORE_ADJ, process)
+    _set_priority(DAEMON_NICE, DAEMON_OOM_SCORE_ADJ, process)
 
 
 def reset_priority() -> None:
@@ -124,7 +124,7 @@ def lower_priority(nice: int) -> None:
 def can_raise_priority() -> bool:
     """Return True if this process may raise priorities. The check itself raises the priority of this process."""
     try:
-        os.setpriority(os.PRIO_PROCESS, 0, NICE)
+        os.setpriority(os.PRIO_PROCESS, 0, DAEMON_NICE)
     except PermissionError:
         return False
     return True

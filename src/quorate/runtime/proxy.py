@@ -11,12 +11,19 @@ from ipaddress import ip_address, ip_network
 from typing import Final
 from urllib.parse import urlsplit
 
-URL_VARIABLE: Final = "QUORATE_PROXY_URL"
-BYPASS_VARIABLE: Final = "QUORATE_PROXY_BYPASS"
-STANDARD_VARIABLES: Final = tuple(
+PROXY_URL_VARIABLE: Final = "QUORATE_PROXY_URL"
+NO_PROXY_VARIABLE: Final = "QUORATE_PROXY_BYPASS"
+STANDARD_PROXY_VARIABLES: Final = tuple(
     case(f"{name}_proxy") for name in ("http", "https", "all", "no") for case in (str.lower, str.upper)
 )
-ALWAYS_DIRECT: Final = ("localhost", "127.0.0.1", "::1", "169.254.169.254", "fd00:ec2::254", "metadata.google.internal")
+ALWAYS_BYPASSED_HOSTS: Final = (
+    "localhost",
+    "127.0.0.1",
+    "::1",
+    "169.254.169.254",
+    "fd00:ec2::254",
+    "metadata.google.internal",
+)
 """Localhost and cloud metadata services. Through a proxy, they would describe the proxy's machine."""
 
 
@@ -31,13 +38,13 @@ class Proxy:
     @staticmethod
     def from_environment() -> Proxy:
         """Read the proxy settings from the QUORATE_PROXY_* environment variables."""
-        return Proxy(os.environ.get(URL_VARIABLE, ""), os.environ.get(BYPASS_VARIABLE, ""))
+        return Proxy(os.environ.get(PROXY_URL_VARIABLE, ""), os.environ.get(NO_PROXY_VARIABLE, ""))
 
-    def for_quorate(self) -> dict[str, str]:
+    def quorate_variables(self) -> dict[str, str]:
         """Return the QUORATE_PROXY_* environment variables that pass this proxy to a Quorate process."""
-        return {URL_VARIABLE: self.url, BYPASS_VARIABLE: self.bypass} if self.url else {}
+        return {PROXY_URL_VARIABLE: self.url, NO_PROXY_VARIABLE: self.bypass} if self.url else {}
 
-    def for_programs(self) -> dict[str, str]:
+    def standard_variables(self) -> dict[str, str]:
         """Return the standard proxy variables in lower and upper case, because programs differ."""
         lower = {"http_proxy": self.url, "https_proxy": self.url, "no_proxy": ",".join(self._direct())}
         return lower | {name.upper(): value for name, value in lower.items()} if self.url else {}
@@ -48,7 +55,7 @@ class Proxy:
         return self.url if self.url and not any(_covers(entry, host) for entry in self._direct()) else None
 
     def _direct(self) -> tuple[str, ...]:
-        return (*ALWAYS_DIRECT, *self.bypass.lower().replace(",", " ").split())
+        return (*ALWAYS_BYPASSED_HOSTS, *self.bypass.lower().replace(",", " ").split())
 
 
 def _covers(entry: str, host: str) -> bool:

@@ -7,7 +7,7 @@ import contextlib
 import os
 from typing import Final
 
-MIN_ERROR_STATUS: Final = 400
+MIN_HTTP_ERROR_STATUS: Final = 400
 
 
 async def probe_http(url: str, timeout_s: float) -> str:
@@ -18,7 +18,7 @@ async def probe_http(url: str, timeout_s: float) -> str:
     # This tests liveness, not identity. So certificates are not verified, and the body is not read.
     async with contextlib.aclosing(HttpClient(tls=False)) as client:
         status = (await client.send(HttpRequest("GET", url, timeout_s=timeout_s, max_bytes=0, truncate=True))).status
-    return f"HTTP status {status}" if status >= MIN_ERROR_STATUS else ""
+    return f"HTTP status {status}" if status >= MIN_HTTP_ERROR_STATUS else ""
 
 
 async def probe_tcp(host: str, port: int) -> None:

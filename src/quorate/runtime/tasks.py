@@ -51,7 +51,7 @@ def start_supervised(name: str, work: Callable[[], Awaitable[object]]) -> asynci
     return start_task(Supervisor().run(name, work), name)
 
 
-async def first_of(*coroutines: Coroutine[Any, Any, T]) -> T:
+async def first_completed(*coroutines: Coroutine[Any, Any, T]) -> T:
     """Run coroutines concurrently, and return or raise like the first to finish. Cancel and await the rest."""
     tasks = [start_task(work, "one of several", raises=Exception) for work in coroutines]
     try:

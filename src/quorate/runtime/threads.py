@@ -1,9 +1,9 @@
 """Run blocking calls in threads, so that low-priority work never delays important work.
 
-A task can have a `Pool`, which limits how many threads it and its child tasks use. A task without one gets a thread
+A task can have a `ThreadLimiter`, which limits how many threads it and its child tasks use. A task without one gets a thread
 immediately, which suits a failover and single-purpose processes.
 
-Threads cannot be cancelled. So blocking code polls `stop_if_abandoned`, and keeps its slot until it returns. Long
+Threads cannot be cancelled. So blocking code polls `raise_if_cancelled`, and keeps its slot until it returns. Long
 computations for a caller belong in a worker process (`ports.worker`).
 """
 
@@ -23,14 +23,14 @@ T = TypeVar("T")
 P = ParamSpec("P")
 
 
-class Abandoned(BaseException):
+class ThreadCancelled(BaseException):
     """Raised in a thread whose awaiting task was cancelled. Like CancelledError, it is not a failure."""
 
 
-class Pool:
+class ThreadLimiter:
     """Limits how many threads run concurrently. Each thread also needs a slot in `parent`, if that is given."""
 
-    def __init__(self, threads: int, *, parent: Pool | None = None) -> None:
+    def __init__(self, threads: int, *, parent: ThreadLimiter | None = None) -> None:
         self._slots = asyncio.Semaphore(threads)
         self._parent = parent
 
@@ -42,9 +42,9 @@ class Pool:
             await self._parent.acquire(slots)
 
 
-_pool: Final = ContextVar[Pool | None]("pool", default=None)
+_pool: Final = ContextVar[ThreadLimiter | None]("pool", default=None)
 _abandoned: Final = ContextVar[threading.Event | None]("abandoned", default=None)
-cpu_account: Final = ContextVar[Callable[[float], None] | None]("CPU account", default=None)
+cpu_time_callback: Final = ContextVar[Callable[[float], None] | None]("CPU account", default=None)
 """Optional per-task callback. The event loop calls it with the CPU seconds of each of the task's threads."""
 
 
@@ -68,7 +68,7 @@ def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], 
 
 
 @contextlib.contextmanager
-def use_pool(pool: Pool | None) -> Iterator[None]:
+def use_thread_limiter(pool: ThreadLimiter | None) -> Iterator[None]:
     """Limit the threads of the current task, and of tasks started in this block, with `pool`."""
     previous = _pool.set(pool)
     try:
@@ -102,15 +102,15 @@ def is_in_event_loop() -> bool:
     return False
 
 
-def stop_if_abandoned() -> None:
-    """Raise Abandoned if this thread was started by `in_thread` and its task has been cancelled."""
+def raise_if_cancelled() -> None:
+    """Raise ThreadCancelled if this thread was started by `in_thread` and its task has been cancelled."""
     if (abandoned := _abandoned.get()) is not None and abandoned.is_set():
-        raise Abandoned
+        raise ThreadCancelled
 
 
 def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False) -> asyncio.Future[T]:
     """Run `work` in a new thread, ignoring all thread limits. A `daemon` thread does not delay process exit."""
-    loop, charge = asyncio.get_running_loop(), cpu_account.get()
+    loop, charge = asyncio.get_running_loop(), cpu_time_callback.get()
     done: asyncio.Future[T] = loop.create_future()
     done.add_done_callback(lambda _: done.cancelled() or done.exception())  # avoid "exception was never retrieved"
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Literal
 
 from quorate.runtime.tasks import Supervisor, start_task
-from quorate.runtime.threads import Pool, in_thread, use_pool
+from quorate.runtime.threads import ThreadLimiter, in_thread, use_thread_limiter
 
 SWITCH = "QUORATE_TEST_INNER_FAULT"
 Fault = Literal["errors", "full pools", "none"]
@@ -33,7 +33,7 @@ class _Faults:
         self._switch, self._fault = switch, "none"
         self._running = set[asyncio.Timeout]()
         self._released = threading.Event()
-        self.pools: list[tuple[Pool, int]] = []
+        self.pools: list[tuple[ThreadLimiter, int]] = []
 
     def switched(self) -> None:
         self._fault = self._switch.read_text()
@@ -44,7 +44,7 @@ class _Faults:
                 limit.reschedule(0)
         elif self._fault == "full pools":
             for pool, threads in self.pools:
-                with use_pool(pool):
+                with use_thread_limiter(pool):
                     for _thread in range(threads):
                         _ = start_task(in_thread(self._released.wait), "hanging work")
             for _thread in range(40):  # and the pool of asyncio, which libraries use
@@ -71,14 +71,14 @@ def install() -> None:
     """Prepare the service of a node. Do nothing in other processes."""
     if "quorate.node.service.service" not in sys.orig_argv:
         return
-    faults, supervise, make_pool = _Faults(Path(os.environ[SWITCH])), Supervisor.run, Pool.__init__
+    faults, supervise, make_pool = _Faults(Path(os.environ[SWITCH])), Supervisor.run, ThreadLimiter.__init__
 
     async def run(self: Supervisor, name: str, work: Callable[[], Awaitable[object]]) -> None:
         asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, faults.switched)
         await supervise(self, name, lambda: faults.run(work))
 
-    def init(self: Pool, threads: int, *, parent: Pool | None = None) -> None:
+    def init(self: ThreadLimiter, threads: int, *, parent: ThreadLimiter | None = None) -> None:
         make_pool(self, threads, parent=parent)
         faults.pools.append((self, threads))
 
-    Supervisor.run, Pool.__init__ = run, init  # type: ignore[method-assign]
+    Supervisor.run, ThreadLimiter.__init__ = run, init  # type: ignore[method-assign]

@@ -19,7 +19,7 @@ from own_user import OWN_USER
 
 from quorate.adapters.program_cgroups import Controller, LimitsUnavailable, find_controllers
 from quorate.model.resources.properties import PropertyValue
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.wire.handles import Answer, Handle, LineSplitter, Register, Release
 from quorate.wire.handles import encode as encode_handle
 from quorate.wire.host_channel import (
@@ -155,7 +155,7 @@ class HostUnderTest:
         self.path = directory / f"{name}.sock"
         given = {"--lease": "-", "--holdings": "-"}
         given.update(zip(arguments[::2], arguments[1::2], strict=True))
-        words = [*prefix, *python_module("quorate.resource_host", "--name", name, "--socket", str(self.path))]
+        words = [*prefix, *python_module_argv("quorate.resource_host", "--name", name, "--socket", str(self.path))]
         words += [word for pair in given.items() for word in pair]
         self.errors = directory / f"{name}.stderr"
         with self.errors.open("wb") as errors:

@@ -16,7 +16,7 @@ from real_nodes.real_processes import has_ended, wait_until
 from quorate.model.base import decode
 from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.schema.objects import ClusterStatus
 
 SETTINGS = """
@@ -57,7 +57,7 @@ class Node:
     def start(self) -> subprocess.Popen[bytes]:
         with self.sentinel_log.open("ab") as log:
             self.sentinel = subprocess.Popen(
-                (*self._prefix, *python_module("quorate.node.sentinel.sentinel")),
+                (*self._prefix, *python_module_argv("quorate.node.sentinel.sentinel")),
                 env={**os.environ, ROOT_ENV_VAR: str(self.file_paths.root)},
                 stderr=log,
             )

@@ -12,7 +12,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 TIMEOUT_S = 60.0
 
@@ -34,7 +34,7 @@ class Witness:
         )
 
     def start(self) -> None:
-        command = [*python_module("quorate", "witness", "serve")]
+        command = [*python_module_argv("quorate", "witness", "serve")]
         with (self._lab.directory / "witness.log").open("ab") as log:
             self._process = subprocess.Popen(
                 command, env=self._environment, stdout=log, stderr=log, start_new_session=True

@@ -22,7 +22,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 
@@ -63,7 +63,7 @@ def whole(two: Scenario) -> Iterator[None]:
 def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, count: int = 50) -> str:
     """Start a client that writes without pause on a machine; return the path of its log of acknowledged writes."""
     path = scenario.lab.directory / machine / f"{name}.txt"
-    line = python_module("real_nodes.store_prober", str(path), str(seconds))
+    line = python_module_argv("real_nodes.store_prober", str(path), str(seconds))
     backends.start(
         scenario.lab.backend, scenario.lab.machine(machine), line, scenario.lab.directory / machine / f"{name}.log"
     )
@@ -73,7 +73,7 @@ def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, co
 
 def lost(scenario: Scenario, machine: str, path: str) -> str:
     """Return the numbers of acknowledged writes that the database lacks."""
-    line = python_module("real_nodes.store_prober", path, "missing")
+    line = python_module_argv("real_nodes.store_prober", path, "missing")
     done = backends.run(scenario.lab.backend, scenario.lab.machine(machine), line, timeout_s=30.0, capture=True)
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()

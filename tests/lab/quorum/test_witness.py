@@ -21,7 +21,7 @@ from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.process_setup import NICE
+from quorate.runtime.process_setup import DAEMON_NICE
 
 pytestmark = pytest.mark.etcd
 
@@ -76,7 +76,7 @@ def test_a_machine_joins_as_a_witness_and_votes(lab: Lab, witness: Witness) -> N
 
 @pytest.mark.root
 def test_witness_host_and_its_member_have_the_priority_of_a_node(witness: Witness) -> None:
-    assert [priority_of(pid) for pid in witness.processes()] == [(NICE, NICE)] * 2
+    assert [priority_of(pid) for pid in witness.processes()] == [(DAEMON_NICE, DAEMON_NICE)] * 2
 
 
 @pytest.mark.soak

@@ -21,7 +21,7 @@ from quorate.lab.outages import find_outages, find_split_brain, read_probes
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR, LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 pytestmark = pytest.mark.root
 
@@ -219,7 +219,7 @@ def test_processes_of_a_node_can_be_paused_and_killed_by_role(lab: Lab) -> None:
         "quorate.resource_host",
         "quorate.resource_host",
     ):
-        start(lab, 1, *python_module(module))
+        start(lab, 1, *python_module_argv(module))
     start(lab, 1, "etcd", "1000")
     roles = wait_for_roles(lab, {"sentinel": 1, "service": 1, "host": 2, "etcd": 1})
     lab.freeze(1, "service")

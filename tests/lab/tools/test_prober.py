@@ -14,7 +14,7 @@ import pytest
 
 from quorate.lab.outages import Probe, read_probes
 from quorate.lab.probes.protocols import parse_http_response, parse_query_response
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 ENOUGH = 40
 """Connections after which a test has seen enough: more than the prober opens within one time limit."""
@@ -61,7 +61,7 @@ class Server:
 def probing(target: str, record: Path) -> Iterator[None]:
     """Run the prober during this block. It must end with status 0 when it is stopped."""
     process = subprocess.Popen(
-        [*python_module("quorate.lab.probes.prober", "--target", target, "--record", str(record))]
+        [*python_module_argv("quorate.lab.probes.prober", "--target", target, "--record", str(record))]
     )
     try:
         yield
@@ -158,7 +158,7 @@ def test_prober_recognizes_a_query_that_was_carried_out(
 
 
 def test_prober_refuses_a_target_without_a_port() -> None:
-    command = [*python_module("quorate.lab.probes.prober", "--record", "/dev/null", "--target")]
+    command = [*python_module_argv("quorate.lab.probes.prober", "--record", "/dev/null", "--target")]
     done = subprocess.run([*command, "no-port"], capture_output=True, text=True, check=False)
     assert done.returncode == 2
     assert "write an address and a port" in done.stderr

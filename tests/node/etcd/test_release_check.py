@@ -16,10 +16,10 @@ from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd, check_version, parse_version
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.wire.join_token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, encode_token
 
-QUORATE = python_module("quorate")
+QUORATE = python_module_argv("quorate")
 TOKEN = encode_token(JoinToken((("127.88.72.9", 1),), bytes(FINGERPRINT_BYTES), bytes(SECRET_BYTES), 2**33))
 COMMANDS = {
     "cluster create": ("alpha", "--node-name", "n1", "--network", "a=127.88.72.1/24", "--no-fabric"),

@@ -9,7 +9,7 @@ import struct
 from dataclasses import dataclass
 from typing import Final
 
-from quorate.runtime.netlink import address_bytes, address_text
+from quorate.runtime.netlink import format_address, pack_address
 
 ETHER_TYPE: Final = 0x0806
 BROADCAST_MAC: Final = b"\xff" * 6
@@ -54,7 +54,7 @@ def parse(frame: bytes) -> ArpPacket | None:
     fields = _FRAME.unpack_from(frame)
     if fields[2:7] != _KIND:
         return None
-    return ArpPacket(fields[7], fields[8], address_text(fields[9]), fields[10], address_text(fields[11]))
+    return ArpPacket(fields[7], fields[8], format_address(fields[9]), fields[10], format_address(fields[11]))
 
 
 def build_announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
@@ -75,6 +75,6 @@ def parse_claim(frame: bytes) -> tuple[str, bytes] | None:
 
 
 def _build(packet: ArpPacket) -> bytes:
-    sender = packet.sender_hardware, address_bytes(packet.sender_address)
-    target = packet.target_hardware, address_bytes(packet.target_address)
+    sender = packet.sender_hardware, pack_address(packet.sender_address)
+    target = packet.target_hardware, pack_address(packet.target_address)
     return _FRAME.pack(BROADCAST_MAC, packet.sender_hardware, *_KIND, packet.operation, *sender, *target)

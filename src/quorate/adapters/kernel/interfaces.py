@@ -114,18 +114,20 @@ class RouteSocket:
 
     def add_address(self, address: InterfaceAddress, valid_s: int) -> None:
         """Add an address with a lifetime of `valid_s` seconds, or reset its lifetime."""
-        value = netlink.address_bytes(address.address)
+        value = netlink.pack_address(address.address)
         # A preferred lifetime of 0 makes an IPv6 address deprecated: it accepts traffic, but is not selected as the
         # source of outgoing connections.
         preferred_s = 0 if ":" in address.address else valid_s
-        lifetime = netlink.attribute(6, _LIFETIME.pack(preferred_s, valid_s, 0, 0))
-        body = _address_body(address) + netlink.attribute(2, value) + netlink.attribute(1, value) + lifetime
-        self.change(_NEW_ADDRESS, netlink.CREATE | netlink.REPLACE, body)
+        lifetime = netlink.encode_attribute(6, _LIFETIME.pack(preferred_s, valid_s, 0, 0))
+        body = (
+            _address_body(address) + netlink.encode_attribute(2, value) + netlink.encode_attribute(1, value) + lifetime
+        )
+        self.change(_NEW_ADDRESS, netlink.NLM_F_CREATE | netlink.NLM_F_REPLACE, body)
 
     def delete_address(self, address: InterfaceAddress) -> bool:
         """Remove an address from its interface. Return True if the interface had the address."""
         try:
-            body = _address_body(address) + netlink.attribute(2, netlink.address_bytes(address.address))
+            body = _address_body(address) + netlink.encode_attribute(2, netlink.pack_address(address.address))
             self.change(_DELETE_ADDRESS, 0, body)
         except OSError as problem:
             if problem.errno in (errno.EADDRNOTAVAIL, errno.ENODEV):
@@ -136,7 +138,7 @@ class RouteSocket:
     def addresses(self) -> list[InterfaceAddress]:
         """Return all addresses of this node, IPv4 and IPv6."""
         found = []
-        for message in self.request(_GET_ADDRESS, netlink.DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
+        for message in self.request(_GET_ADDRESS, netlink.NLM_F_DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
             _, prefix_length, flags, _, index = _ADDRESS.unpack_from(message.body)
             address = _address_in(message)
             if address:
@@ -145,21 +147,21 @@ class RouteSocket:
 
     def links(self) -> list[Link]:
         """Return all network interfaces of this node."""
-        messages = self.request(_GET_LINK, netlink.DUMP, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0))
+        messages = self.request(_GET_LINK, netlink.NLM_F_DUMP, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0))
         return [_link(message) for message in messages]
 
     def change(self, kind: int, flags: int, body: bytes) -> None:
         """Send a request, and wait for its acknowledgement."""
-        list(self.request(kind, flags | netlink.ACKNOWLEDGE, body))
+        list(self.request(kind, flags | netlink.NLM_F_ACK, body))
 
     def request(self, kind: int, flags: int, body: bytes) -> Iterator[netlink.Message]:
         """Send a request, and yield the responses. A caller that does not read them all must close the socket."""
-        self._socket.send(netlink.build(kind, flags | netlink.REQUEST, 1, body))
+        self._socket.send(netlink.encode_message(kind, flags | netlink.NLM_F_REQUEST, 1, body))
         while True:
-            for message in netlink.parse(self._socket.recv(1 << 16)):
-                if message.kind == netlink.DONE:
+            for message in netlink.parse_messages(self._socket.recv(1 << 16)):
+                if message.kind == netlink.NLMSG_DONE:
                     return
-                if message.kind == netlink.ERROR:
+                if message.kind == netlink.NLMSG_ERROR:
                     if message.error_number:
                         raise OSError(message.error_number, os.strerror(message.error_number))
                     return
@@ -191,7 +193,7 @@ class NetworkChangeSocket:
             data = self._socket.recv(1 << 16)
         except OSError:
             return
-        for message in netlink.parse(data):
+        for message in netlink.parse_messages(data):
             if message.kind in (_NEW_LINK, _DELETE_LINK):
                 link = _link(message)
                 self._on_change(LinkChanged(link.index, link.has_link and message.kind == _NEW_LINK))
@@ -241,14 +243,14 @@ def _address_in(message: netlink.Message) -> str:
 
     IPv6 addresses come in IFA_ADDRESS instead of IFA_LOCAL, except on point-to-point interfaces.
     """
-    found = netlink.attributes(message.body[_ADDRESS.size :])
+    found = netlink.parse_attributes(message.body[_ADDRESS.size :])
     value = found.get(2) or found.get(1)
-    return netlink.address_text(value) if value and len(value) in (4, 16) else ""
+    return netlink.format_address(value) if value and len(value) in (4, 16) else ""
 
 
 def _link(message: netlink.Message) -> Link:
     _, _, index, flags, _ = _LINK.unpack_from(message.body)
-    found = netlink.attributes(message.body[_LINK.size :])
+    found = netlink.parse_attributes(message.body[_LINK.size :])
     mtu = found.get(4, b"")
     return Link(
         index,

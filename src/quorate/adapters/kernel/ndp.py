@@ -10,7 +10,7 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-from quorate.runtime.netlink import address_bytes, address_text
+from quorate.runtime.netlink import format_address, pack_address
 
 ETHER_TYPE: Final = 0x86DD
 _ICMPV6: Final = 58
@@ -25,19 +25,19 @@ _HEADER = struct.Struct(">IHBB16s16s")
 _MESSAGE = struct.Struct(">BBHI16s")
 _BODY_AT: Final = _ETHERNET.size + _HEADER.size
 _UNSPECIFIED: Final = bytes(16)
-_ALL_NODES: Final = address_bytes("ff02::1")
+_ALL_NODES: Final = pack_address("ff02::1")
 
 
 def build_probe(hardware: bytes, address: str) -> bytes:
     """Build a duplicate address detection probe (RFC 4862 section 5.4.2)."""
-    target = address_bytes(address)
-    group = address_bytes("ff02::1:ff00:0")[:13] + target[13:]
+    target = pack_address(address)
+    group = pack_address("ff02::1:ff00:0")[:13] + target[13:]
     return _build(hardware, _UNSPECIFIED, group, _MESSAGE.pack(_SOLICITATION, 0, 0, 0, target))
 
 
 def build_announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
     """Build the unsolicited neighbor advertisements for an address (RFC 4861 section 7.2.6)."""
-    target = address_bytes(address)
+    target = pack_address(address)
     body = _MESSAGE.pack(_ADVERTISEMENT, 0, 0, _OVERRIDE, target) + _TARGET_HARDWARE + hardware
     return (_build(hardware, target, _ALL_NODES, body),)
 
@@ -55,7 +55,7 @@ def parse_claim(frame: bytes) -> tuple[str, bytes] | None:
     if ether_type != ETHER_TYPE or protocol != _ICMPV6 or hop_limit != _HOP_LIMIT:
         return None
     claims = kind == _ADVERTISEMENT or (kind == _SOLICITATION and source == _UNSPECIFIED)
-    return (address_text(target), bytes(sender)) if claims else None
+    return (format_address(target), bytes(sender)) if claims else None
 
 
 def _build(hardware: bytes, source: bytes, destination: bytes, body: bytes) -> bytes:

@@ -22,7 +22,7 @@ from contextlib import contextmanager
 from typing import Final, Protocol
 
 from quorate.adapters.kernel import arp, ndp
-from quorate.runtime.netlink import address_bytes, address_text
+from quorate.runtime.netlink import format_address, pack_address
 from quorate.runtime.threads import start_thread
 
 PROBE_COUNT: Final = 3
@@ -168,7 +168,7 @@ class _PacketSocket:
     def watch_claims(self, address: str, ignored: Collection[str]) -> Iterator[asyncio.Future[bytes]]:
         """Yield a future for the MAC address of the next machine that claims the address."""
         claim: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        address = address_text(address_bytes(address))
+        address = format_address(pack_address(address))
         self._claims[address][claim] = ignored
         try:
             yield claim

@@ -69,7 +69,7 @@ class _FilterTable:
 
     def _commit(self, entries: Iterable[rules.BatchMessage]) -> None:
         for message in self._exchange(rules.build_batch(entries), until_done=False):
-            if message.kind == netlink.ERROR and message.error_number:
+            if message.kind == netlink.NLMSG_ERROR and message.error_number:
                 raise self._error(message.error_number)
 
     def _exchange(self, data: bytes, *, until_done: bool) -> list[netlink.Message]:
@@ -81,10 +81,10 @@ class _FilterTable:
         messages: list[netlink.Message] = []
         while True:
             try:
-                messages += netlink.parse(self._socket.recv(_RECEIVE_BYTES, socket.MSG_DONTWAIT))
+                messages += netlink.parse_messages(self._socket.recv(_RECEIVE_BYTES, socket.MSG_DONTWAIT))
             except BlockingIOError:
                 return messages
-            if until_done and messages and messages[-1].kind in (netlink.DONE, netlink.ERROR):
+            if until_done and messages and messages[-1].kind in (netlink.NLMSG_DONE, netlink.NLMSG_ERROR):
                 return messages
 
     def _error(self, number: int) -> AddressGuardError:
@@ -149,9 +149,9 @@ class AddressGuard(_FilterTable):
         found: list[str] = []
         for family in set(self._families) - {rules.NFPROTO_ARP}:  # `arp` guards the same addresses as `ip`
             for message in self._exchange(rules.build_dump_request(self._table, family), until_done=True):
-                if message.kind == netlink.ERROR and message.error_number:
+                if message.kind == netlink.NLMSG_ERROR and message.error_number:
                     raise self._error(message.error_number)
-                if message.kind not in (netlink.ERROR, netlink.DONE):
+                if message.kind not in (netlink.NLMSG_ERROR, netlink.NLMSG_DONE):
                     found += rules.parse_dump(message)
         return tuple(sorted(found))
 

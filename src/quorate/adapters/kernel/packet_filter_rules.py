@@ -25,7 +25,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from quorate.runtime import netlink
-from quorate.runtime.netlink import attribute, nested, text
+from quorate.runtime.netlink import encode_attribute, encode_nested, encode_string
 
 NFPROTO_IPV4: Final = 2
 NFPROTO_ARP: Final = 3
@@ -80,11 +80,11 @@ class BatchMessage:
 def build_batch(entries: Iterable[BatchMessage], sequence: int = 1) -> bytes:
     """Serialize an atomic batch. The last message requests an ACK; any message may return an error."""
     listed = list(entries)
-    parts = [_message(_BATCH_BEGIN, netlink.REQUEST, sequence, 0, b"", _SUBSYSTEM)]
+    parts = [_message(_BATCH_BEGIN, netlink.NLM_F_REQUEST, sequence, 0, b"", _SUBSYSTEM)]
     for index, entry in enumerate(listed, start=1):
-        flags = netlink.REQUEST | entry.flags | (netlink.ACKNOWLEDGE if index == len(listed) else 0)
+        flags = netlink.NLM_F_REQUEST | entry.flags | (netlink.NLM_F_ACK if index == len(listed) else 0)
         parts.append(_message((_SUBSYSTEM << 8) | entry.kind, flags, sequence + index, entry.family, entry.body))
-    parts.append(_message(_BATCH_END, netlink.REQUEST, sequence + len(listed) + 1, 0, b"", _SUBSYSTEM))
+    parts.append(_message(_BATCH_END, netlink.NLM_F_REQUEST, sequence + len(listed) + 1, 0, b"", _SUBSYSTEM))
     return b"".join(parts)
 
 
@@ -98,18 +98,26 @@ def build_install_messages(table: str, families: Iterable[int]) -> list[BatchMes
     entries: list[BatchMessage] = []
     for family in families:
         key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == NFPROTO_IPV6 else (_TYPE_IPV4_ADDRESS, 4)
-        entries.append(BatchMessage(family, _NEW_TABLE, netlink.CREATE, text(1, table)))
+        entries.append(BatchMessage(family, _NEW_TABLE, netlink.NLM_F_CREATE, encode_string(1, table)))
         entries.append(
-            BatchMessage(family, _NEW_SET, netlink.CREATE, _set(table, GUARDED_SET_NAME, key_type, key_length, 0, 1))
+            BatchMessage(
+                family, _NEW_SET, netlink.NLM_F_CREATE, _set(table, GUARDED_SET_NAME, key_type, key_length, 0, 1)
+            )
         )
         lease = _set(table, LEASE_SET_NAME, _TYPE_ETHER_TYPE, 2, _SET_HAS_TIMEOUT, 2)
-        entries.append(BatchMessage(family, _NEW_SET, netlink.CREATE, lease))
+        entries.append(BatchMessage(family, _NEW_SET, netlink.NLM_F_CREATE, lease))
         for chain in _CHAINS[family]:
-            entries.append(BatchMessage(family, _NEW_CHAIN, netlink.CREATE, _chain(table, chain)))
-            entries.append(BatchMessage(family, _DELETE_RULE, 0, text(1, table) + text(2, chain.name)))
+            entries.append(BatchMessage(family, _NEW_CHAIN, netlink.NLM_F_CREATE, _chain(table, chain)))
+            entries.append(
+                BatchMessage(family, _DELETE_RULE, 0, encode_string(1, table) + encode_string(2, chain.name))
+            )
             for offset in chain.offsets:
-                rule = text(1, table) + text(2, chain.name) + nested(4, *_drop_without_lease(offset, key_length))
-                entries.append(BatchMessage(family, _NEW_RULE, netlink.CREATE | netlink.APPEND, rule))
+                rule = (
+                    encode_string(1, table)
+                    + encode_string(2, chain.name)
+                    + encode_nested(4, *_drop_without_lease(offset, key_length))
+                )
+                entries.append(BatchMessage(family, _NEW_RULE, netlink.NLM_F_CREATE | netlink.NLM_F_APPEND, rule))
     return entries
 
 
@@ -120,30 +128,37 @@ def build_isolation_messages(table: str, family: int, addresses: Iterable[str], 
     """
     key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == NFPROTO_IPV6 else (_TYPE_IPV4_ADDRESS, 4)
     source, destination = (8, 24) if family == NFPROTO_IPV6 else (12, 16)
-    blocked = _elements(table, BLOCKED_SET_NAME, [netlink.address_bytes(one) for one in addresses], timeout_ms)
+    blocked = _elements(table, BLOCKED_SET_NAME, [netlink.pack_address(one) for one in addresses], timeout_ms)
     entries = [
-        BatchMessage(family, _NEW_TABLE, netlink.CREATE, text(1, table)),
+        BatchMessage(family, _NEW_TABLE, netlink.NLM_F_CREATE, encode_string(1, table)),
         BatchMessage(
-            family, _NEW_SET, netlink.CREATE, _set(table, BLOCKED_SET_NAME, key_type, key_length, _SET_HAS_TIMEOUT, 1)
+            family,
+            _NEW_SET,
+            netlink.NLM_F_CREATE,
+            _set(table, BLOCKED_SET_NAME, key_type, key_length, _SET_HAS_TIMEOUT, 1),
         ),
-        BatchMessage(family, _NEW_ELEMENT, netlink.CREATE, blocked),
+        BatchMessage(family, _NEW_ELEMENT, netlink.NLM_F_CREATE, blocked),
     ]
     for chain, offset in ((_Chain("arriving", 0, -310, ()), source), (_Chain("leaving", 4, 310, ()), destination)):
-        rule = text(1, table) + text(2, chain.name) + nested(4, *_drop_blocked(offset, key_length))
-        entries.append(BatchMessage(family, _NEW_CHAIN, netlink.CREATE, _chain(table, chain)))
-        entries.append(BatchMessage(family, _NEW_RULE, netlink.CREATE | netlink.APPEND, rule))
+        rule = (
+            encode_string(1, table)
+            + encode_string(2, chain.name)
+            + encode_nested(4, *_drop_blocked(offset, key_length))
+        )
+        entries.append(BatchMessage(family, _NEW_CHAIN, netlink.NLM_F_CREATE, _chain(table, chain)))
+        entries.append(BatchMessage(family, _NEW_RULE, netlink.NLM_F_CREATE | netlink.NLM_F_APPEND, rule))
     return entries
 
 
 def build_delete_table_message(table: str, family: int) -> BatchMessage:
     """Return the nftables message that deletes a table and its content."""
-    return BatchMessage(family, _DELETE_TABLE, 0, text(1, table))
+    return BatchMessage(family, _DELETE_TABLE, 0, encode_string(1, table))
 
 
 def build_grant_message(table: str, family: int, timeout_ms: int) -> BatchMessage:
     """Return the nftables message that lets traffic of the virtual IPs pass for `timeout_ms`."""
     body = _elements(table, LEASE_SET_NAME, [_PROTOCOL[family]], timeout_ms)
-    return BatchMessage(family, _NEW_ELEMENT, netlink.CREATE, body)
+    return BatchMessage(family, _NEW_ELEMENT, netlink.NLM_F_CREATE, body)
 
 
 @functools.cache  # the message is part of every renewal
@@ -167,64 +182,70 @@ def build_renew_messages(table: str, families: Iterable[int], timeout_ms: int) -
 def build_protect_message(table: str, family: int, address: str) -> BatchMessage:
     """Return the nftables message that adds a virtual IP to the set that is blocked without a lease."""
     return BatchMessage(
-        family, _NEW_ELEMENT, netlink.CREATE, _elements(table, GUARDED_SET_NAME, [netlink.address_bytes(address)])
+        family, _NEW_ELEMENT, netlink.NLM_F_CREATE, _elements(table, GUARDED_SET_NAME, [netlink.pack_address(address)])
     )
 
 
 def build_unprotect_message(table: str, family: int, address: str) -> BatchMessage:
     """Return the nftables message that removes a virtual IP from the set that is blocked without a lease."""
-    return BatchMessage(
-        family, _DELETE_ELEMENT, 0, _elements(table, GUARDED_SET_NAME, [netlink.address_bytes(address)])
-    )
+    return BatchMessage(family, _DELETE_ELEMENT, 0, _elements(table, GUARDED_SET_NAME, [netlink.pack_address(address)]))
 
 
 def build_dump_request(table: str, family: int) -> bytes:
     """Return the netlink request that lists the filtered virtual IPs of an address family."""
     kind = (_SUBSYSTEM << 8) | _GET_ELEMENT
-    return _message(kind, netlink.REQUEST | netlink.DUMP, 1, family, text(1, table) + text(2, GUARDED_SET_NAME))
+    return _message(
+        kind,
+        netlink.NLM_F_REQUEST | netlink.NLM_F_DUMP,
+        1,
+        family,
+        encode_string(1, table) + encode_string(2, GUARDED_SET_NAME),
+    )
 
 
 def parse_dump(message: netlink.Message) -> list[str]:
     """Parse the addresses in one reply to `build_dump_request`."""
-    listed = netlink.attributes(message.body[4:]).get(3, b"")
-    keys = (netlink.attributes(element).get(1, b"") for _, element in netlink.attribute_list(listed))
-    return [netlink.address_text(netlink.attributes(key)[1]) for key in keys if key]
+    listed = netlink.parse_attributes(message.body[4:]).get(3, b"")
+    keys = (netlink.parse_attributes(element).get(1, b"") for _, element in netlink.parse_attribute_list(listed))
+    return [netlink.format_address(netlink.parse_attributes(key)[1]) for key in keys if key]
 
 
 def _message(kind: int, flags: int, sequence: int, family: int, body: bytes, resource: int = 0) -> bytes:
-    return netlink.build(kind, flags, sequence, struct.pack(">BBH", family, 0, resource) + body)
+    return netlink.encode_message(kind, flags, sequence, struct.pack(">BBH", family, 0, resource) + body)
 
 
 def _number(kind: int, value: int) -> bytes:
-    return attribute(kind, struct.pack(">I", value))
+    return encode_attribute(kind, struct.pack(">I", value))
 
 
 def _set(table: str, name: str, key_type: int, key_length: int, flags: int, number: int) -> bytes:
     described = _number(3, flags) + _number(4, key_type) + _number(5, key_length) + _number(10, number)
-    return text(1, table) + text(2, name) + described
+    return encode_string(1, table) + encode_string(2, name) + described
 
 
 def _chain(table: str, chain: _Chain) -> bytes:
-    hook = nested(4, _number(1, chain.hook), attribute(2, struct.pack(">i", chain.priority)))
-    return text(1, table) + text(3, chain.name) + hook + _number(5, _ACCEPT) + text(7, "filter")
+    hook = encode_nested(4, _number(1, chain.hook), encode_attribute(2, struct.pack(">i", chain.priority)))
+    return (
+        encode_string(1, table) + encode_string(3, chain.name) + hook + _number(5, _ACCEPT) + encode_string(7, "filter")
+    )
 
 
 def _elements(table: str, name: str, keys: list[bytes], timeout_ms: int | None = None) -> bytes:
-    lifetime = b"" if timeout_ms is None else attribute(4, struct.pack(">Q", timeout_ms))
-    listed = [nested(1, nested(1, attribute(1, key)) + lifetime) for key in keys]
-    return text(1, table) + text(2, name) + nested(3, *listed)
+    lifetime = b"" if timeout_ms is None else encode_attribute(4, struct.pack(">Q", timeout_ms))
+    listed = [encode_nested(1, encode_nested(1, encode_attribute(1, key)) + lifetime) for key in keys]
+    return encode_string(1, table) + encode_string(2, name) + encode_nested(3, *listed)
 
 
 def _expression(name: str, *described: bytes) -> bytes:
-    return nested(1, text(1, name), nested(2, *described))
+    return encode_nested(1, encode_string(1, name), encode_nested(2, *described))
 
 
 def _drop_blocked(offset: int, length: int) -> list[bytes]:
     """Return the rule `<address at offset> @blocked drop`."""
     return [
         _expression("payload", _number(1, 1), _number(2, 1), _number(3, offset), _number(4, length)),
-        _expression("lookup", text(1, BLOCKED_SET_NAME), _number(2, 1)),
-        _expression("immediate", _number(1, 0), nested(2, nested(2, _number(1, _DROP)))),
+        _expression("lookup", encode_string(1, BLOCKED_SET_NAME), _number(2, 1)),
+        _expression("immediate", _number(1, 0), encode_nested(2, encode_nested(2, _number(1, _DROP)))),
     ]
 
 
@@ -232,8 +253,8 @@ def _drop_without_lease(offset: int, length: int) -> list[bytes]:
     """Return the nftables rule `<address at offset> @guarded meta protocol != @lease drop`."""
     return [
         _expression("payload", _number(1, 1), _number(2, 1), _number(3, offset), _number(4, length)),
-        _expression("lookup", text(1, GUARDED_SET_NAME), _number(2, 1)),
+        _expression("lookup", encode_string(1, GUARDED_SET_NAME), _number(2, 1)),
         _expression("meta", _number(1, 1), _number(2, 1)),
-        _expression("lookup", text(1, LEASE_SET_NAME), _number(2, 1), _number(5, 1)),
-        _expression("immediate", _number(1, 0), nested(2, nested(2, _number(1, _DROP)))),
+        _expression("lookup", encode_string(1, LEASE_SET_NAME), _number(2, 1), _number(5, 1)),
+        _expression("immediate", _number(1, 0), encode_nested(2, encode_nested(2, _number(1, _DROP)))),
     ]

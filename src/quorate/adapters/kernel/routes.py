@@ -42,19 +42,19 @@ class RouteManager:
 
     def add_address(self, address: str) -> None:
         """Add an address to the loopback interface. Idempotent."""
-        value = netlink.address_bytes(address)
+        value = netlink.pack_address(address)
         body = (
             _ADDRESS.pack(socket.AF_INET, 32, 0, 0, socket.if_nametoindex("lo"))
-            + netlink.attribute(_LOCAL, value)
-            + netlink.attribute(_ADDRESS_ATTRIBUTE, value)
+            + netlink.encode_attribute(_LOCAL, value)
+            + netlink.encode_attribute(_ADDRESS_ATTRIBUTE, value)
         )
-        self._change(_NEW_ADDRESS, netlink.CREATE | netlink.REPLACE, body)
+        self._change(_NEW_ADDRESS, netlink.NLM_F_CREATE | netlink.NLM_F_REPLACE, body)
 
     def remove_address(self, address: str) -> None:
         """Remove an address from the loopback interface. Idempotent."""
         body = (
             _ADDRESS.pack(socket.AF_INET, 32, 0, 0, socket.if_nametoindex("lo"))
-            + netlink.attribute(_LOCAL, netlink.address_bytes(address))
+            + netlink.encode_attribute(_LOCAL, netlink.pack_address(address))
         )  # fmt: skip
         self._change(_DELETE_ADDRESS, 0, body)
 
@@ -62,16 +62,16 @@ class RouteManager:
         """Add or replace the host route to `address` via `gateway`."""
         body = (
             _ROUTE.pack(socket.AF_INET, 32, 0, 0, _MAIN_TABLE, _PROTOCOL_STATIC, 0, _UNICAST, 0)
-            + netlink.attribute(_DESTINATION, netlink.address_bytes(address))
+            + netlink.encode_attribute(_DESTINATION, netlink.pack_address(address))
             + _next_hop(gateway)
-            + netlink.attribute(_PREFERRED_SOURCE, netlink.address_bytes(source))
+            + netlink.encode_attribute(_PREFERRED_SOURCE, netlink.pack_address(source))
         )
-        self._change(_NEW_ROUTE, netlink.CREATE | netlink.REPLACE, body)
+        self._change(_NEW_ROUTE, netlink.NLM_F_CREATE | netlink.NLM_F_REPLACE, body)
 
     def _change(self, kind: int, flags: int, body: bytes) -> None:
-        self._socket.send(netlink.build(kind, flags | netlink.REQUEST | netlink.ACKNOWLEDGE, 1, body))
-        for message in netlink.parse(self._socket.recv(1 << 14)):
-            if message.kind == netlink.ERROR and message.error_number not in _HARMLESS:
+        self._socket.send(netlink.encode_message(kind, flags | netlink.NLM_F_REQUEST | netlink.NLM_F_ACK, 1, body))
+        for message in netlink.parse_messages(self._socket.recv(1 << 14)):
+            if message.kind == netlink.NLMSG_ERROR and message.error_number not in _HARMLESS:
                 raise OSError(message.error_number, os.strerror(message.error_number))
 
 
@@ -80,7 +80,7 @@ def _next_hop(gateway: str) -> bytes:
 
     An IPv4 route may have an IPv6 next hop (RFC 5549; Linux 5.2), so fabric addresses work on IPv6 networks.
     """
-    value = netlink.address_bytes(gateway)
+    value = netlink.pack_address(gateway)
     if ":" not in gateway:
-        return netlink.attribute(_GATEWAY, value)
-    return netlink.attribute(_VIA, _FAMILY.pack(socket.AF_INET6) + value)
+        return netlink.encode_attribute(_GATEWAY, value)
+    return netlink.encode_attribute(_VIA, _FAMILY.pack(socket.AF_INET6) + value)

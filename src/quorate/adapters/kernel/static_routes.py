@@ -47,7 +47,9 @@ class StaticRoute:
 def list_static_routes() -> list[StaticRoute] | None:
     """Return the static routes of all tables, or None if there are more than MAX_ROUTES routes. Raises OSError."""
     with contextlib.closing(RouteSocket()) as kernel:
-        listed = list(itertools.islice(kernel.request(_GET_ROUTE, netlink.DUMP, bytes(_HEADER.size)), MAX_ROUTES + 1))
+        listed = list(
+            itertools.islice(kernel.request(_GET_ROUTE, netlink.NLM_F_DUMP, bytes(_HEADER.size)), MAX_ROUTES + 1)
+        )
     if len(listed) > MAX_ROUTES:
         return None
     return [route for message in listed if (route := parse_route(message.body))]
@@ -58,12 +60,12 @@ def parse_route(listed: bytes) -> StaticRoute | None:
     header, flags = _HEADER.unpack_from(listed)
     if header[_PROTOCOL_AT] not in _STATIC or flags & _CACHED:
         return None
-    found = netlink.attributes(listed[_HEADER.size :])
+    found = netlink.parse_attributes(listed[_HEADER.size :])
     if _MULTIPATH in found:
         found[_MULTIPATH] = _without_states(found[_MULTIPATH])
     refused = {_STATISTICS, *(_NEXT_HOP if _NEXT_HOP_ID in found else ())}
-    attributes = b"".join(netlink.attribute(kind, value) for kind, value in found.items() if kind not in refused)
-    source = netlink.address_text(found[_SOURCE]) if _SOURCE in found else ""
+    attributes = b"".join(netlink.encode_attribute(kind, value) for kind, value in found.items() if kind not in refused)
+    source = netlink.format_address(found[_SOURCE]) if _SOURCE in found else ""
     return StaticRoute(_HEADER.pack(header, flags & _ON_LINK) + attributes, source)
 
 
@@ -80,6 +82,6 @@ def restore_routes(routes: Iterable[StaticRoute]) -> None:
     """Add routes again. Skip those that exist, and those whose source or interface is gone. Raises OSError."""
     with contextlib.closing(RouteSocket()) as kernel:
         for route in sorted(routes, key=lambda one: -one.request[_SCOPE_AT]):  # the route to a gateway comes first
-            how = netlink.REPLACE if route.request[_FAMILY_AT] == socket.AF_INET6 else netlink.APPEND
+            how = netlink.NLM_F_REPLACE if route.request[_FAMILY_AT] == socket.AF_INET6 else netlink.NLM_F_APPEND
             with contextlib.suppress(OSError):
-                kernel.change(_NEW_ROUTE, netlink.CREATE | how, route.request)
+                kernel.change(_NEW_ROUTE, netlink.NLM_F_CREATE | how, route.request)

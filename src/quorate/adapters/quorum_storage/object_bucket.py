@@ -23,7 +23,7 @@ from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address
 from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES
 from quorate.runtime.proxy import Proxy
-from quorate.runtime.threads import Pool, in_thread, use_pool
+from quorate.runtime.threads import ThreadLimiter, in_thread, use_thread_limiter
 
 if TYPE_CHECKING:
     from obstore import UpdateVersion
@@ -74,7 +74,7 @@ class Bucket:
         self._credentials = credentials
         self._timeout_s = timeout_s
         self._opened: ObjectStoreClient | None = None
-        self._pool = Pool(max_requests)
+        self._pool = ThreadLimiter(max_requests)
 
     def key(self, name: str) -> str:
         """Return the full key of an object."""
@@ -99,7 +99,7 @@ class Bucket:
         """Run a request in a thread, with a timeout. A thread that overruns it is ended by obstore's timeout."""
         try:
             async with asyncio.timeout(self._timeout_s):
-                with use_pool(self._pool):
+                with use_thread_limiter(self._pool):
                     return await in_thread(self._execute, request)
         except TimeoutError as problem:
             raise BucketUnavailable(f"{self._bucket_text} has not responded for {self._timeout_s:g} s") from problem

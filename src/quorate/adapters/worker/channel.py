@@ -20,8 +20,8 @@ from typing import Any, Final, cast
 
 from quorate.model.base import LocalValue
 from quorate.ports.worker import DaemonObjectRef
-from quorate.runtime.tasks import first_of
-from quorate.runtime.threads import cpu_account, in_thread, use_pool, with_cpu_accounting
+from quorate.runtime.tasks import first_completed
+from quorate.runtime.threads import cpu_time_callback, in_thread, use_thread_limiter, with_cpu_accounting
 
 
 class ChannelClosed(BaseException):
@@ -129,7 +129,7 @@ async def submit_job(connection: socket.socket, job: Callable[[], object]) -> Ca
     thread.
     """
     loop, channel = asyncio.get_running_loop(), _Channel(own := connection.dup())
-    charge, ended = cpu_account.get(), asyncio.Event()
+    charge, ended = cpu_time_callback.get(), asyncio.Event()
 
     async def for_caller(work: Coroutine[Any, Any, object]) -> object:
         return await (work if charge is None else with_cpu_accounting(work, charge))
@@ -142,7 +142,7 @@ async def submit_job(connection: socket.socket, job: Callable[[], object]) -> Ca
         result = getattr(channel.targets[callback.target], callback.method)(*callback.arguments, **callback.kwargs)
         if not inspect.iscoroutine(result):
             return result
-        return asyncio.run_coroutine_threadsafe(first_of(for_caller(result), abort_at_end()), loop).result()
+        return asyncio.run_coroutine_threadsafe(first_completed(for_caller(result), abort_at_end()), loop).result()
 
     def converse() -> CallOutcome:
         with own:  # the owner may close `connection` at any time, and its number could be reused
@@ -151,7 +151,7 @@ async def submit_job(connection: socket.socket, job: Callable[[], object]) -> Ca
                 channel.send(_outcome_of(partial(execute, message)))
             return cast("CallOutcome", message)
 
-    with use_pool(None):  # a worker runs one job at a time, and waiting for it must not use a pool's thread
+    with use_thread_limiter(None):  # a worker runs one job at a time, and waiting for it must not use a pool's thread
         try:
             return await in_thread(converse)
         finally:

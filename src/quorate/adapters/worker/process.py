@@ -15,7 +15,7 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error
 from quorate.ports.worker import WorkerName
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
 
@@ -115,7 +115,7 @@ class WorkerProcess:
     async def _keep_process(self, descriptor: int) -> Problem:
         """Run the worker process until this task is cancelled. If it exits earlier, return the reason."""
         numbers = map(str, (descriptor, self._limits.nice, self._limits.memory_mib << 20))
-        argv = ("setpriv", "--pdeathsig", "KILL", "--", *python_module(program.__name__, self._name, *numbers))
+        argv = ("setpriv", "--pdeathsig", "KILL", "--", *python_module_argv(program.__name__, self._name, *numbers))
         try:
             ended = await ChildProgram(
                 argv, timeout_s=math.inf, environment=quorate_environment(), descriptors=(descriptor,)

@@ -13,7 +13,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from quorate.control.execution.context import Context
 from quorate.core.view.reasons import node_name
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
-from quorate.telemetry import BUCKETS_S, DurationHistogram
+from quorate.telemetry import HISTOGRAM_BUCKETS_S, DurationHistogram
 
 
 def node_metrics(context: Context) -> Iterator[Metric]:
@@ -120,7 +120,7 @@ def _histogram(name: str, text: str, label: str, measured: Mapping[str, Duration
     family = HistogramMetricFamily(name, text, labels=(label,))
     for value, durations in measured.items():
         buckets, sum_of_counts = [], 0
-        for limit, count in zip((*map(str, BUCKETS_S), "+Inf"), durations.counts, strict=True):
+        for limit, count in zip((*map(str, HISTOGRAM_BUCKETS_S), "+Inf"), durations.counts, strict=True):
             sum_of_counts += count
             buckets.append((limit, sum_of_counts))
         family.add_metric((value,), buckets, durations.total_s)

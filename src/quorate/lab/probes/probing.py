@@ -18,7 +18,7 @@ from typing import Final
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_MACHINE_NAME, LabError
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 START_TIMEOUT_S: Final = 10.0
 EXIT_TIMEOUT_S: Final = 10.0
@@ -32,7 +32,7 @@ def run_prober(
 
     The first probe completes before the block starts, and all probes have completed when it ends.
     """
-    argv = python_module(program, "--target", target, "--record", str(path), *options)
+    argv = python_module_argv(program, "--target", target, "--record", str(path), *options)
     # Without namespaces there is no client machine, and all nodes share one network.
     machine = lab.machine(CLIENT_MACHINE_NAME) if lab.plan.namespaces else lab.plan.node_machines[0]
     environment = (

@@ -18,7 +18,7 @@ from quorate.lab.type_check.trial import ConformanceTestEvent, ConformanceTestRe
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, resolve_properties
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.schema.resource_types import TypeCheck
 
 RULE_TIMEOUT_S: Final = 600.0
@@ -58,7 +58,7 @@ def run_conformance_test_on(
     """
     machine, rule = lab.machine(1), "the type can be loaded"
     with subprocess.Popen(
-        lab.backend.command(machine, python_module("quorate.lab.type_check.trial", target)),
+        lab.backend.command(machine, python_module_argv("quorate.lab.type_check.trial", target)),
         env={**base_environment(), **lab.backend.environment(machine)},
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,

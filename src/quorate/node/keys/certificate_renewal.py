@@ -39,7 +39,7 @@ def check_certificate_not_before(certificate: Path, node: str, now: dt.datetime)
     TLS connections to etcd then fail, and nothing else would report the cause.
     """
     try:
-        begin, _ = parse_pem(certificate.read_text()).period
+        begin, _ = parse_pem(certificate.read_text()).validity_period
     except (OSError, ValueError):
         return None  # the renewal reports this
     shown = now.strftime(TIME_FORMAT)

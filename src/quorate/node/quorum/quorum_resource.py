@@ -34,7 +34,7 @@ from quorate.node.log import log
 from quorate.node.quorum.witness_check import WitnessHostMonitor
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.tasks import start_task
 from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
@@ -208,7 +208,7 @@ class QuorumResourceTask:
             return
         if self._running is None:
             context.send_to_sentinel(
-                channel.RunProcess(channel.QUORUM_STORAGE, python_module("quorate.node.quorum.storage_process"))
+                channel.RunProcess(channel.QUORUM_STORAGE, python_module_argv("quorate.node.quorum.storage_process"))
             )
             self._running = start_task(context.supervisor.run("quorum link", self.connection.run), "quorum link")
         if not has_storage:

@@ -49,7 +49,7 @@ from quorate.ports.quorum_storage import (
     StorageClaim,
     StorageLost,
 )
-from quorate.runtime.child_programs import start_owned, stop_owned
+from quorate.runtime.child_programs import start_child_program, stop_child_program
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import etcd_environment
 from quorate.runtime.tasks import start_task
@@ -92,7 +92,7 @@ class QuorumMember:
         """Start the etcd process. It inherits `descriptors`, and is killed when its parent exits."""
         command = [argument.replace(DATA_DIRECTORY, str(directory)) for argument in argv]
         self._started_at, self.name = boot_time_s(), directory.name
-        self._process = await start_owned(command, etcd_environment(), descriptors=descriptors)
+        self._process = await start_child_program(command, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
     async def stop(self, *, timeout_s: float) -> None:
@@ -100,7 +100,7 @@ class QuorumMember:
         process, watch = self._process, self._watch
         if process is None or watch is None:
             return
-        await stop_owned(process, timeout_s)
+        await stop_child_program(process, timeout_s)
         await watch  # no timeout: the storage must not be released while the member can still write
 
     async def _wait(self, process: asyncio.subprocess.Process) -> None:

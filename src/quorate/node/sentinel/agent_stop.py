@@ -19,7 +19,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.processes import ChildProcess, ChildProcessTable
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 PROCESS_NAME: Final = "agent-stop"
 MIN_BACKOFF_S: Final = 1.0
@@ -55,7 +55,7 @@ class AgentStopper:
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
         argv = (
-            *python_module(
+            *python_module_argv(
                 "quorate.resource_host", "--name", PROCESS_NAME, "--socket", str(paths.hosts / f"{PROCESS_NAME}.sock")
             ),
             *("--lease", "-", "--holdings", "-", "--secret-keys", str(paths.secret_keys)),

@@ -32,7 +32,7 @@ from quorate.files.cgroups import destroy_cgroup
 from quorate.files.unit_permissions import forbid_start, kill_and_forbid, stop_list_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.agent_stop import AgentStopper
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.handles import (
     AddressHandle,
@@ -247,7 +247,7 @@ def _terminate_unit(handle: UnitHandle) -> int:
             fcntl.flock(stop_list, fcntl.LOCK_EX | fcntl.LOCK_NB)  # the program inherits this lock
         except BlockingIOError:
             return kernel.create_timerfd(UNIT_STOP_POLL_INTERVAL_S)
-        argv = python_module("quorate.resource_host.facilities.unit_stop", handle.unit)
+        argv = python_module_argv("quorate.resource_host.facilities.unit_stop", handle.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
         pid = os.posix_spawn(argv[0], argv, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
         return os.pidfd_open(pid)

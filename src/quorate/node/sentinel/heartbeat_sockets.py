@@ -29,7 +29,7 @@ from quorate.core.authority.heartbeat_intervals import routed_peer_addresses
 from quorate.core.network.address_announcements import AnnouncementSchedule
 from quorate.node.hardening import log
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
-from quorate.runtime.netlink import address_bytes
+from quorate.runtime.netlink import pack_address
 from quorate.wire import heartbeat as frames
 from quorate.wire import probe_permit
 
@@ -289,7 +289,7 @@ def local_addresses() -> dict[str, LocalAddress]:
 
 
 def _in_subnet(peer: str, address: str, own: LocalAddress) -> bool:
-    there, here = address_bytes(peer), address_bytes(address)
+    there, here = pack_address(peer), pack_address(address)
     others = 8 * len(here) - own.prefix_length
     return (
         own.link.has_neighbours

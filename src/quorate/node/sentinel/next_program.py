@@ -25,7 +25,7 @@ from quorate.node.sentinel.hand_over import HandOverState, InvalidHandOverState
 from quorate.node.sentinel.loop import SentinelLoop
 from quorate.node.sentinel.processes import STOP_SIGNALS, die_with_parent
 from quorate.node.sentinel.startup_config import StartupConfig
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.wire import sentinel_channel as channel
 
 SENTINEL_MODULE: Final = "quorate.node.sentinel.sentinel"
@@ -116,7 +116,7 @@ class Reexecutor:
             drop_priority()
             os.execv(  # noqa: S606
                 pending.python,
-                [pending.python, *python_module(SENTINEL_MODULE, RESUME_OPTION, str(of_next.fileno()))[1:]],
+                [pending.python, *python_module_argv(SENTINEL_MODULE, RESUME_OPTION, str(of_next.fileno()))[1:]],
             )
         except OSError as problem:
             why = f"{pending.python} cannot be executed: {problem}"

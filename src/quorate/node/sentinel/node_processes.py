@@ -35,12 +35,12 @@ from quorate.node.sentinel.processes import (
     ChildState,
 )
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.proxy import Proxy
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import PREVIOUS_PREFIX
 
-DAEMON_ARGV: Final = python_module("quorate.node.service.service")
+DAEMON_ARGV: Final = python_module_argv("quorate.node.service.service")
 PREVIOUS_DAEMON_NAME: Final = "former-service"
 """The process name of the previous release's daemon, which works until this release's daemon has started."""
 CONSOLE_PROCESS_NAME: Final = "console"
@@ -113,7 +113,7 @@ class ProcessSupervisor:
         if self._has_console:
             # The console starts in the directory of these sockets.
             sockets = self._file_paths.console_daemon_socket.name, self._file_paths.console_socket.name
-            self.children.keep_running(CONSOLE_PROCESS_NAME, python_module("quorate.web.server", *sockets), now)
+            self.children.keep_running(CONSOLE_PROCESS_NAME, python_module_argv("quorate.web.server", *sockets), now)
 
     def run_host(self, name: str, now: float) -> None:
         """Keep a resource host with this name running."""
@@ -122,7 +122,7 @@ class ProcessSupervisor:
     def _host_argv(self, name: str) -> tuple[str, ...]:
         paths = self._file_paths
         return (
-            *python_module("quorate.resource_host", "--name", name),
+            *python_module_argv("quorate.resource_host", "--name", name),
             *("--socket", str(paths.hosts / f"{name}.sock"), "--lease", str(paths.lease_page)),
             *("--holdings", str(paths.handles_socket), "--guard", self._guard or "-"),
             *("--secret-keys", str(paths.secret_keys)),

@@ -23,7 +23,7 @@ from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.node_cgroups import NodeCgroups, join_cgroup
 from quorate.runtime.process_setup import (
-    TOOLS_CGROUP,
+    TOOLS_CGROUP_VARIABLE,
     daemon_environment,
     etcd_environment,
     quorate_environment,
@@ -273,9 +273,11 @@ class ChildProcessTable:
 
     def _environment(self, name: str) -> dict[str, str]:
         if name == DAEMON_PROCESS_NAME:
-            return daemon_environment(self.proxy) | ({TOOLS_CGROUP: str(self.groups.tools)} if self.groups else {})
+            return daemon_environment(self.proxy) | (
+                {TOOLS_CGROUP_VARIABLE: str(self.groups.tools)} if self.groups else {}
+            )
         if name.startswith(HOST_PROCESS_PREFIX):
-            return quorate_environment() | self.proxy.for_quorate()
+            return quorate_environment() | self.proxy.quorate_variables()
         return etcd_environment() if name in {"etcd", "temporary-member"} else quorate_environment()
 
     def _run_program(self, child: ChildProcess, output_path: Path, parent: int) -> None:

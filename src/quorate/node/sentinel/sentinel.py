@@ -54,7 +54,7 @@ from quorate.node.sentinel.processes import STOP_SIGNALS
 from quorate.node.sentinel.startup_config import StartupConfig
 from quorate.node.sentinel.watchdog import WatchdogFeeder
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import RESTART_STATUS
+from quorate.runtime.own_programs import RESTART_EXIT_STATUS
 from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash
@@ -443,7 +443,7 @@ class Sentinel:
                 self._processes.children.stop(name)
             case channel.ServiceEnds(stop_node=stop_node, archive_state=suffix, restart=restart):
                 self._archive_suffix = suffix or self._archive_suffix
-                self.exit_status = RESTART_STATUS if restart else 0
+                self.exit_status = RESTART_EXIT_STATUS if restart else 0
                 if stop_node:
                     self._stop_node()
                 else:

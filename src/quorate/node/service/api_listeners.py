@@ -12,7 +12,7 @@ import secrets
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-from quorate.certificates import load_library
+from quorate.certificates import preload_cryptography
 from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, warning
@@ -191,7 +191,7 @@ def _load_console(context: NodeContext) -> tuple[ConsoleProxy, ConsoleSocket] | 
 def _load_forwarder() -> type[Forwarder]:
     from quorate.api.forwarding import Forwarder
 
-    load_library()
+    preload_cryptography()
     return Forwarder
 
 

@@ -56,7 +56,7 @@ from quorate.node.tasks.unit_control import UnitControlTask
 from quorate.node.tasks.unmanaged_servers import UnmanagedServerTask
 from quorate.ports.store import StoreUnavailable
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import Pool, in_thread
+from quorate.runtime.threads import ThreadLimiter, in_thread
 
 HOUSEKEEPING_THREADS: Final = 16
 ALERT_THREADS: Final = 8
@@ -179,7 +179,7 @@ class BackgroundTasks:
 
     def start(self) -> None:
         """Start all background tasks. They run until the daemon exits."""
-        context, housekeeping = self._context, Pool(HOUSEKEEPING_THREADS)
+        context, housekeeping = self._context, ThreadLimiter(HOUSEKEEPING_THREADS)
         # A failover or the start of the node can wait for these tasks, so they never wait for a thread.
         urgent: dict[str, Callable[[], Awaitable[None]]] = {
             "fencing": self.fencing.run,
@@ -221,9 +221,9 @@ class BackgroundTasks:
             self._run_loop.supervise(name, work)
         for name, work in others.items():
             self._run_loop.supervise(name, work, housekeeping)
-        self._run_loop.supervise("alerts", self.alerts.run, Pool(ALERT_THREADS, parent=housekeeping))
+        self._run_loop.supervise("alerts", self.alerts.run, ThreadLimiter(ALERT_THREADS, parent=housekeeping))
         # A hung disk can occupy all housekeeping threads.
-        self._run_loop.supervise("local alerts", self.local_alerts.run, Pool(ALERT_THREADS))
+        self._run_loop.supervise("local alerts", self.local_alerts.run, ThreadLimiter(ALERT_THREADS))
 
     async def _read_problems(self) -> tuple[Problem, ...]:
         """Return the cluster's current problems. In a large cluster, that keeps a thread busy for a second."""

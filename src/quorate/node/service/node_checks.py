@@ -11,7 +11,7 @@ from typing import Final
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, PreflightRequest, PreflightResult
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 
 PREFLIGHT_TIMEOUT_S: Final = 2.0
@@ -28,7 +28,7 @@ class PreflightRunner:
 
     async def run(self, request: PreflightRequest) -> PreflightResult | None:
         """Run the resource type's check and return its response, or None on a timeout."""
-        argv = python_module("quorate.resource_host.node_check")
+        argv = python_module_argv("quorate.resource_host.node_check")
         timeout_s = LONG_PREFLIGHT_TIMEOUT_S if request.is_patient else self._timeout_s
         program = ChildProgram(
             argv, timeout_s=timeout_s, input=encode(request), errors="dropped", environment=quorate_environment()

@@ -23,7 +23,7 @@ from quorate.node.log import log
 from quorate.node.tasks.disk_claims import claim_disks
 from quorate.node.tasks.group_keys import KEYS_URL_PATH, NODE_ATTRIBUTES_URL_PREFIX, GroupKeyValueHandler
 from quorate.ports.store import StoreError, StoreUnavailable
-from quorate.runtime.threads import Pool, in_thread, use_pool
+from quorate.runtime.threads import ThreadLimiter, in_thread, use_thread_limiter
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, error_response
 
@@ -50,12 +50,12 @@ class ProgramRequestHandler:
         self._locks = locks
         self._locks_known = locks_known
         self._keys = GroupKeyValueHandler(context)
-        self._threads = Pool(MAX_REQUEST_THREADS)
+        self._threads = ThreadLimiter(MAX_REQUEST_THREADS)
 
     async def handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         """Handle a request from a resource's program. Return the response, or None to make the sender retry."""
         try:
-            with use_pool(self._threads):
+            with use_thread_limiter(self._threads):
                 return await self._handle(host, message)
         except (StoreError, CorruptData, TimeoutError) as problem:
             return error_response(

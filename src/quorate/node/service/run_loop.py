@@ -31,7 +31,7 @@ from quorate.node.service.hosts import HostConnections
 from quorate.node.store_client import execute_request
 from quorate.node.tasks.checkpoints import CheckpointTask
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import Pool, use_pool
+from quorate.runtime.threads import ThreadLimiter, use_thread_limiter
 from quorate.wire import sentinel_channel as channel
 
 
@@ -74,11 +74,11 @@ class RunLoop:
         self._requests.add(task)
         task.add_done_callback(self._requests.discard)
 
-    def supervise(self, name: str, work: Callable[[], Awaitable[None]], pool: Pool | None = None) -> None:
+    def supervise(self, name: str, work: Callable[[], Awaitable[None]], pool: ThreadLimiter | None = None) -> None:
         """Run non-essential work in the background. If it raises, it is restarted and reported in the status."""
 
         async def supervised() -> None:
-            with use_pool(pool):
+            with use_thread_limiter(pool):
                 await self._context.supervisor.run(name, work)
 
         self.spawn(supervised(), name)

@@ -21,7 +21,7 @@ from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied
@@ -169,7 +169,7 @@ def _trial() -> tuple[str, str]:
 
 async def _run(python: str, timeout_s: float, module: str, *arguments: str) -> bytes:
     """Run a module of another release and return its output. Raises UpgradeRefused with the last line of its stderr."""
-    command = (python, *python_module(module, *arguments)[1:])
+    command = (python, *python_module_argv(module, *arguments)[1:])
     try:
         result = await ChildProgram(command, timeout_s=timeout_s, environment=quorate_environment()).run()
     except OSError as problem:

@@ -58,7 +58,7 @@ from quorate.node.setup.force_quorum_plan import ForceQuorumPlan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
-from quorate.runtime.child_programs import start_owned, stop_owned
+from quorate.runtime.child_programs import start_child_program, stop_child_program
 from quorate.runtime.process_setup import etcd_environment, export_proxy
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread
@@ -182,12 +182,12 @@ class _MemberProcesses(MutableState):
         with await in_thread((directory / f"{settings.name}.log").open, "wb") as log:
             self.logs.append(Path(log.name))
             self.processes.append(
-                await start_owned(etcd_argv(settings, binary, version), etcd_environment(), output=log)
+                await start_child_program(etcd_argv(settings, binary, version), etcd_environment(), output=log)
             )
 
     async def aclose(self) -> None:
         """Stop all etcd processes that were started."""
-        await asyncio.gather(*(stop_owned(process, ETCD_STOP_TIMEOUT_S) for process in self.processes))
+        await asyncio.gather(*(stop_child_program(process, ETCD_STOP_TIMEOUT_S) for process in self.processes))
 
     def ended(self) -> tuple[str, str] | None:
         """Return the name and last log line of an etcd process that has exited, or None if all are running."""

@@ -17,7 +17,7 @@ from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpChe
 from quorate.model.text.amounts import format_amount, format_size
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
-from quorate.runtime.process_setup import fixed_environment
+from quorate.runtime.process_setup import minimal_environment
 from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
 from quorate.runtime.tasks import start_task
 
@@ -106,7 +106,7 @@ def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) ->
         max_bytes=MAX_ERROR_TEXT_LENGTH,
         keep_tail=True,
         errors="in output",
-        environment=fixed_environment(account),
+        environment=minimal_environment(account),
         directory="/",
         user=account,
         must_reap=True,

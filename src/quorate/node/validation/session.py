@@ -9,8 +9,8 @@ from typing import Final, TypeVar
 
 from quorate.model.base import CorruptData, Value, decode
 from quorate.node.validation.protocol import MAX_LINE_BYTES
-from quorate.runtime.child_programs import start_owned, stop_owned
-from quorate.runtime.process_setup import callers_environment
+from quorate.runtime.child_programs import start_child_program, stop_child_program
+from quorate.runtime.process_setup import full_environment
 
 V = TypeVar("V", bound=Value)
 MAX_STDERR_CHARACTERS: Final = 300
@@ -70,7 +70,7 @@ class ValidationSession:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(1.0):
                     await self._process.wait()
-            await stop_owned(self._process, 0)
+            await stop_child_program(self._process, 0)
 
     async def _last_error(self) -> str:
         errors = self._process.stderr if self._process is not None else None
@@ -84,7 +84,7 @@ class ValidationSession:
 async def open_command_session(argv: Sequence[str]) -> ValidationSession:
     """Start a command that runs `quorate validate --answer` on a machine. Raises MachineUnreachable."""
     try:
-        process = await start_owned(argv, callers_environment(), line_bytes=MAX_LINE_BYTES)
+        process = await start_child_program(argv, full_environment(), line_bytes=MAX_LINE_BYTES)
     except OSError as problem:
         raise MachineUnreachable(str(problem)) from problem
     assert process.stdin is not None

@@ -68,9 +68,9 @@ from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory, witness_directories, witness_root
 from quorate.node.witness.member_age import WitnessRollbackGuard
 from quorate.node.witness.routes import WitnessRoutes
-from quorate.runtime.child_programs import start_owned, stop_owned
+from quorate.runtime.child_programs import start_child_program, stop_child_program
 from quorate.runtime.process_setup import etcd_environment, raise_priority
-from quorate.runtime.tasks import first_of, start_supervised, start_task
+from quorate.runtime.tasks import first_completed, start_supervised, start_task
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
@@ -105,7 +105,7 @@ class WitnessMemberRunner:
     async def run(self) -> None:
         """Run the witness's etcd member, or a status server in its place while it cannot run, until cancelled."""
         while True:
-            await first_of(self._restart.wait(), self._work())
+            await first_completed(self._restart.wait(), self._work())
             self._restart.clear()
 
     async def _work(self) -> None:
@@ -244,13 +244,13 @@ class WitnessMemberRunner:
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
         self._directory.data_dir(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._directory.log.open("ab") as output:
-            process = await start_owned(
+            process = await start_child_program(
                 etcd_launch_command(settings, binary, version), etcd_environment(), output=output
             )
         try:
             status = await process.wait()
         finally:
-            await stop_owned(process, ETCD_STOP_TIMEOUT_S)
+            await stop_child_program(process, ETCD_STOP_TIMEOUT_S)
         self._log_once(f"etcd member {member:x} has exited with status {status}: see {self._directory.log}")
         # A removed member exits immediately. If the disk predates its successor, only the nodes can add a new member.
         forgotten = members_lost_in_rollback(

@@ -20,7 +20,7 @@ from quorate.model.resources.health_check import (
 )
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.type_code import RateLimiter, safe_text
-from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
+from quorate.runtime.clock import boot_time_s, running_time_s, total_frozen_s
 from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
@@ -76,9 +76,9 @@ class PeriodicHealthCheck:
         while True:
             has_passed = self.result is not None and self.result.has_passed
             is_starting = not has_passed and running_time_s() < start_ends_s
-            before_s, began_s = paused_s(), boot_time_s()
+            before_s, began_s = total_frozen_s(), boot_time_s()
             problem = await run_health_check(spec, processes)
-            if problem and paused_s() != before_s:
+            if problem and total_frozen_s() != before_s:
                 continue  # a suspension has disturbed the check
             if problem and self._outages.may_have_affected(began_s):
                 await asyncio.sleep(OUTAGE_RETRY_DELAY_S)

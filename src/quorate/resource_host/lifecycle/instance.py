@@ -33,7 +33,7 @@ from quorate.resource_host.lifecycle.terminator import Terminator
 from quorate.resource_host.lifecycle.type_calls import INFINITE_TIMEOUT_S, ResourceTypeCaller
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.type_code import RateLimiter, call_type_method, safe_text
-from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
+from quorate.runtime.clock import boot_time_s, running_time_s, total_frozen_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import FacilityError, HoldRefused
@@ -180,7 +180,7 @@ class Instance:
             token=self.token,
             state=resource.reported.state,
             detail=resource.reported.detail,
-            since_boot_s=resource.since_s + paused_s(),
+            since_boot_s=resource.since_s + total_frozen_s(),
             checkpoint=resource.checkpoint,
             failure=FailureKind.GENERAL if is_transient else resource.reported.failure,
             is_transient=is_transient,
@@ -513,7 +513,7 @@ class Instance:
 
     async def _poll(self, poll: phases.HealthCheckKind) -> None:
         check = self._type.looks_alive if poll is phases.HealthCheckKind.LOOKS_ALIVE else self._type.is_alive
-        detail, before_s, began_s = "the thorough health check failed", paused_s(), boot_time_s()
+        detail, before_s, began_s = "the thorough health check failed", total_frozen_s(), boot_time_s()
         async with self._calls.exclusive(poll.value):
             try:
                 result: object = await call_type_method(check)
@@ -526,7 +526,7 @@ class Instance:
                 alive = result is True
                 if not isinstance(result, bool):
                     detail = safe_text(f"{poll.value} returned {result!r}, and not True or False")
-        if not alive and paused_s() != before_s:  # a suspension has disturbed the check
+        if not alive and total_frozen_s() != before_s:  # a suspension has disturbed the check
             await self._poll(poll)
             return
         if not alive and self._resource_host.outages.may_have_affected(began_s):

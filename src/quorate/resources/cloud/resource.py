@@ -25,7 +25,7 @@ from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_program
 from quorate.runtime.overriding import override
-from quorate.runtime.proxy import STANDARD_VARIABLES, Proxy
+from quorate.runtime.proxy import STANDARD_PROXY_VARIABLES, Proxy
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
@@ -158,8 +158,8 @@ class CloudAddress(ResourceType):
             secrets, token = await self.context.secret("secret_environment"), await self.context.secret("token")
             entries = (*settings.environment, *map(str, secrets if isinstance(secrets, list) else ()))
             given = dict(entry.split("=", 1) for entry in entries) | ({"HCLOUD_TOKEN": str(token)} if token else {})
-            if given.keys().isdisjoint(STANDARD_VARIABLES):  # a proxy of the resource replaces that of the node
-                given |= Proxy.from_environment().for_programs()
+            if given.keys().isdisjoint(STANDARD_PROXY_VARIABLES):  # a proxy of the resource replaces that of the node
+                given |= Proxy.from_environment().standard_variables()
             program = Program(
                 arguments=tuple(argv), environment={**environment, **given}, user=settings.user, uses_cluster=False
             )

@@ -30,7 +30,7 @@ from quorate.model.problems import has_errors, quote_name
 from quorate.model.resources.registered_type import TYPE_NAME_PATTERN, code_digest
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.sdk.resource_type import ResourceType
 
@@ -252,7 +252,7 @@ def _read_cached(name: str, version: str) -> ManifestResult:
 
 
 def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
-    argv = python_module("quorate.resources.loading.manifest_reader", *arguments)
+    argv = python_module_argv("quorate.resources.loading.manifest_reader", *arguments)
     text = (
         ChildProgram(argv, timeout_s=LOAD_TIMEOUT_S, input=code, errors="dropped", environment=quorate_environment())
         .run_blocking()

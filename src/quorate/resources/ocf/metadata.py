@@ -18,7 +18,7 @@ from xml.etree import ElementTree as ET
 
 from quorate.files.path_rights import writable_file_problem
 from quorate.model.base import LocalValue
-from quorate.runtime.child_programs import MAX_BYTES, ChildProgram
+from quorate.runtime.child_programs import DEFAULT_MAX_OUTPUT_BYTES, ChildProgram
 
 OCF_ROOT: Final = Path("/usr/lib/ocf")
 METADATA_TIMEOUT_S: Final = 10.0
@@ -101,7 +101,7 @@ def _read(path: Path, provider: str, size: int, mtime_ns: int) -> AgentMetadata:
 
 def parse_metadata(text: bytes, source: str) -> AgentMetadata:
     """Parse the output of `meta-data`. Raises AgentLoadError, in which `source` names the agent."""
-    if len(text) > MAX_BYTES or b"<!ENTITY" in text:
+    if len(text) > DEFAULT_MAX_OUTPUT_BYTES or b"<!ENTITY" in text:
         raise AgentLoadError(f"the metadata of {source} are too large, or define entities")
     try:
         root = ET.fromstring(text.strip())  # noqa: S314 - entities are refused, and root has written the agent

@@ -14,8 +14,8 @@ from quorate.cli.session import Session, local_command, parse_pairs, print_probl
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
 from quorate.model.text.formatting import pluralize
-from quorate.runtime.own_programs import start_command
-from quorate.runtime.process_setup import callers_environment
+from quorate.runtime.own_programs import start_command_hint
+from quorate.runtime.process_setup import full_environment
 
 if TYPE_CHECKING:
     from quorate.core.validation.proposal import ClusterProposal
@@ -156,7 +156,7 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
         print_problem(problem)
     echo(f"cluster {options.name} is created, and this machine is its node {options.node_name}")
     _print_timings(options.profile)
-    echo(f"next: start this node: {start_command()}")
+    echo(f"next: start this node: {start_command_hint()}")
     return echo("then, for each further node: quorate token create")
 
 
@@ -176,7 +176,7 @@ def _create_over_ssh(
 
     def run(machine: str, words: Sequence[str], given: bytes) -> ProgramResult:
         try:
-            command, environment = ssh.command_for(logins[machine], words), callers_environment()
+            command, environment = ssh.command_for(logins[machine], words), full_environment()
             return ChildProgram(
                 command, timeout_s=REMOTE_COMMAND_TIMEOUT_S, input=given, environment=environment
             ).run_blocking()

@@ -13,7 +13,7 @@ from quorate.cli.questions import prompt
 from quorate.cli.session import Session, local_command, print_problem, reject_empty
 from quorate.cli.terminal import echo
 from quorate.model.messages.message import with_node_prefix
-from quorate.runtime.own_programs import start_command
+from quorate.runtime.own_programs import start_command_hint
 
 
 @click.command("start")
@@ -102,6 +102,6 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
             }
         )
     echo(f"cluster {name} now uses the data of {with_node_prefix(plan.local_node.name)}, at revision {revision}")
-    echo(f"next: start this node: {start_command()}")
+    echo(f"next: start this node: {start_command_hint()}")
     echo("the other nodes set their own data aside and join as soon as they hear this node")
     echo("start a lost node only while it can reach this node; otherwise it may run the groups a second time")

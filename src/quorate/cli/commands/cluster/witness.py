@@ -14,7 +14,7 @@ import click
 from quorate.cli.secret_files import read_join_token, token_options
 from quorate.cli.session import Session, local_command, reject_empty
 from quorate.cli.terminal import echo, print_page
-from quorate.runtime.own_programs import start_command
+from quorate.runtime.own_programs import start_command_hint
 
 if TYPE_CHECKING:
     from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
@@ -83,7 +83,9 @@ def join(
     if session.as_json:
         return session.print_json(record)
     echo(f"{record.name} is a witness host of cluster {record.cluster_name} at {record.address}:{record.peer_port}")
-    echo(f"next: start the witness host on this machine: {start_command('quorate-witness', 'quorate witness serve')}")
+    echo(
+        f"next: start the witness host on this machine: {start_command_hint('quorate-witness', 'quorate witness serve')}"
+    )
     echo("then let it vote, on a node of the cluster:")
     echo(f"  quorate quorum set node_and_disk_majority --witness {record.address}:{record.peer_port}")
 

@@ -20,7 +20,7 @@ from quorate.cli.secret_files import read_join_token, token_options
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, reject_empty
 from quorate.cli.terminal import echo
 from quorate.model.messages.message import with_node_prefix
-from quorate.runtime.own_programs import python_module, start_command
+from quorate.runtime.own_programs import python_module_argv, start_command_hint
 
 if TYPE_CHECKING:
     from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
@@ -92,7 +92,7 @@ def join(
     if session.as_json:
         return session.print_json({"node": answer.node, "cluster": answer.cluster, "nodes": answer.nodes})
     echo(f"this machine is now {with_node_prefix(node_name)} (number {answer.node}) of cluster {answer.cluster.name}")
-    echo(f"next: start this node: {start_command()}")
+    echo(f"next: start this node: {start_command_hint()}")
 
 
 @click.command()
@@ -133,7 +133,7 @@ def run(root: str, prevent_quorum: bool, can_restart: bool) -> None:
         environment["QUORATE_ROOT"] = str(Path(root).absolute())
     environment |= _check_installation(Path(environment.get("QUORATE_ROOT", "/")))
     # Exec the sentinel, so that the caller (such as systemd) can signal it directly.
-    os.execve(sys.executable, python_module("quorate.node.sentinel.sentinel"), environment)  # noqa: S606
+    os.execve(sys.executable, python_module_argv("quorate.node.sentinel.sentinel"), environment)  # noqa: S606
 
 
 def _check_installation(root: Path) -> dict[str, str]:

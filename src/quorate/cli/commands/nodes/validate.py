@@ -26,7 +26,7 @@ from quorate.cli.other_machines import (
 from quorate.cli.session import Session, read_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_file_content
 from quorate.model.text.formatting import pluralize
-from quorate.runtime.own_programs import python_module
+from quorate.runtime.own_programs import python_module_argv
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements
@@ -230,7 +230,10 @@ async def _wait_for(
     )
     openings = {name: _ready(conversation) for name, conversation in others.items()}
     if cluster is None:
-        openings = {own_name: open_command_session(python_module("quorate", *responder_arguments(storage))), **openings}
+        openings = {
+            own_name: open_command_session(python_module_argv("quorate", *responder_arguments(storage))),
+            **openings,
+        }
     return await measure_machines(openings, settings, echo_step, storage=storage, reserves=reserve, cluster=cluster)
 
 
