@@ -15,16 +15,16 @@ from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, Node
 from quorate.resources.replicated_disk.content import DiskContent
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import content_checks
-from quorate.schema.can_run import CanRunRequest, CanRunResponse
+from quorate.schema.can_run import ResourcePreflightRequest, ResourcePreflightResponse
 
 TYPE = "generic_application"
 PROGRAM = ("--set", "user=root", "--set", "command_line=/opt/shop")
 
 
-def ask() -> CanRunResponse:
-    request = CanRunRequest(type=TYPE, properties={"command_line": "/opt/shop", "user": "root"})
+def ask() -> ResourcePreflightResponse:
+    request = ResourcePreflightRequest(type=TYPE, properties={"command_line": "/opt/shop", "user": "root"})
     with open_cluster("alpha") as cluster:
-        return cluster.request(CanRunResponse, "POST", "can-run", body=request)
+        return cluster.request(ResourcePreflightResponse, "POST", "can-run", body=request)
 
 
 def create(nodes: TwoNodes, *words: str, status: int = 0) -> str:
@@ -92,7 +92,7 @@ def test_silent_node_is_named_and_the_resource_is_created(lacking: TwoNodes, mon
 
     monkeypatch.setattr(lacking.worlds[1], "check_node", be_silent)
     monkeypatch.setattr("quorate.api.handlers.preflight_handlers.REMAINING_RESPONSES_TIMEOUT_S", 0.1)
-    assert ask().silent == ("node2",)
+    assert ask().unreachable == ("node2",)
     assert "node2 [nodes_not_checked]" in create(lacking, TYPE, *PROGRAM)
     assert "shop" in lacking.line.run("resource", "list")
 

@@ -77,11 +77,11 @@ async def test_preview_says_how_long_a_group_is_away_if_that_is_known(world: Nod
         return nodes.drain_node(view, "node1", DrainRequest(), change_context)
 
     unknown = await preview(world, drain)
-    assert [step.away_ms for step in unknown.steps] == [0, 0, 0]
+    assert [step.downtime_ms for step in unknown.steps] == [0, 0, 0]
     assert "away" not in str((preview_page(unknown), action_effects(unknown)))
     await report_durations(world, 1800, 450)
     known = await preview(world, drain)
-    assert [step.away_ms for step in known.steps] == [2250, 0, 0]
+    assert [step.downtime_ms for step in known.steps] == [2250, 0, 0]
     assert "moves from node1 to node2, and is away for about 2.2 s" in str(preview_page(known))
     assert action_effects(known).rows[0].effect == "moves to node2"
     assert ("Interruption", "about 2.2 s, as last time") in action_effects(known).details

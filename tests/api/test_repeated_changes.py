@@ -16,7 +16,7 @@ from quorate.model import keys
 from quorate.model.base import Value
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.history.change_id import create_change_id
-from quorate.schema.changes import SeveralChanges
+from quorate.schema.changes import BatchRequest
 
 CHECKED_FIRST = {"/v1/cluster/certificate"}
 """The body of this route must have a real certificate, also if the change was made already."""
@@ -51,7 +51,7 @@ async def test_repeated_request_makes_no_second_change_and_gets_the_same_answer(
 
 def example(kind: Any) -> Any:
     """Return the shortest JSON value of a type that the API accepts."""
-    if kind is SeveralChanges:
+    if kind is BatchRequest:
         return {"changes": [{"path": "/v1/groups/web/start"}]}
     if isinstance(kind, type) and issubclass(kind, Value):
         return {field.name: example(field.type) for field in msgspec.structs.fields(kind) if field.required}

@@ -14,25 +14,27 @@ from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.proposal import ClusterProposal, propose_cluster
 from quorate.model.problems import Refused
 from quorate.runtime.child_programs import ProgramResult
-from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath
+from quorate.schema.validation import MachineAddress, MachineInventory, NetworkMeasurement
 
 NAMES = ("node1", "node2", "node3")
 
 
-def measured(clusters: dict[str, str], *paths: MeasuredPath) -> Measurements:
+def measured(clusters: dict[str, str], *paths: NetworkMeasurement) -> Measurements:
     """Return machines that share three subnets, and each have a bridge for containers. Only node1 has a fourth one."""
 
-    def facts(name: str) -> MachineFacts:
+    def facts(name: str) -> MachineInventory:
         own = [f"10.0.1.{name[-1]}", f"10.0.2.{name[-1]}", f"10.0.9.{name[-1]}", "172.17.0.1", f"fd00::{name[-1]}"]
         own += ["10.0.4.1"] * (name == "node1")
         addresses = (MachineAddress(address=one, prefix_length=64 if ":" in one else 24, interface="e") for one in own)
-        return MachineFacts(host_name=f"{name}.example.org", cluster=clusters.get(name, ""), addresses=tuple(addresses))
+        return MachineInventory(
+            host_name=f"{name}.example.org", cluster=clusters.get(name, ""), addresses=tuple(addresses)
+        )
 
     return Measurements({name: facts(name) for name in NAMES}, paths=paths, logins={name: name for name in NAMES})
 
 
 def test_proposal_has_the_short_host_names_and_the_subnets_in_which_all_machines_reach_each_other() -> None:
-    blocked = MeasuredPath(sender="node1", receiver="node2", network="10.0.2.0/24", sent=9, received=0)
+    blocked = NetworkMeasurement(sender="node1", receiver="node2", network="10.0.2.0/24", sent=9, received=0)
     proposal = propose_cluster("alpha", measured({}, blocked), {}, {})
     assert tuple(node.name for node in proposal.nodes) == NAMES
     assert proposal.networks == {"a": "10.0.1.1/24", "b": "10.0.9.1/24"}

@@ -15,7 +15,7 @@ from quorate.model.resources.node_check import NodeCheck, PreflightResult
 from quorate.model.resources.node_values import effective_values
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.host_connection import ResourceContext, build_open_message
-from quorate.schema.can_run import CanRunRequest
+from quorate.schema.can_run import ResourcePreflightRequest
 
 GENERAL = {"address": "192.0.2.80", "network": "eth1"}
 
@@ -85,7 +85,7 @@ def test_eviction_deletes_the_values_of_the_node(line: CommandLine) -> None:
 
 def test_finding_of_a_node_names_its_own_value(line: CommandLine) -> None:
     values = {"script": "/a", "script@NODE2": "/b", "user": "root"}
-    request = CanRunRequest(type="generic_script", properties={**values})
+    request = ResourcePreflightRequest(type="generic_script", properties={**values})
     question, asked = build_preflight_request(line.world, request)
     scripts = {node.node: effective_values(question.properties, node.name)["script"] for node in asked}
     answers = {

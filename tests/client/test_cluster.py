@@ -29,7 +29,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import NewGroup
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import WhoAmI
-from quorate.schema.tokens import NewToken, TokenRequest
+from quorate.schema.tokens import NewTokenResponse, TokenRequest
 
 
 def owner(cluster: Cluster) -> str:
@@ -150,7 +150,7 @@ def test_request_that_cannot_be_repeated_is_reported_if_its_answer_was_lost(node
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.drop_next_answer)
         with pytest.raises(OutcomeUnknown) as caught:
-            cluster.request(NewToken, "POST", "tokens", body=TokenRequest())
+            cluster.request(NewTokenResponse, "POST", "tokens", body=TokenRequest())
         assert caught.value.problems[0].remedy == "check whether the change was made; if not, send the request again"
 
 

@@ -17,7 +17,7 @@ from quorate.control.cluster.fence_devices import create_device, run_device_test
 from quorate.core.fencing.targets import agent_parameters
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.ports.fencing import FenceAgentResult
-from quorate.schema.fencing import FenceTest, NewFenceDevice
+from quorate.schema.fencing import FenceTestResult, NewFenceDevice
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("fence-agents")]
 
@@ -37,7 +37,7 @@ async def call(agent: str, parameters: dict[str, str], action: str, **secrets: s
     return await AGENTS.call(agent, agent_parameters(device, secrets, 3, "node3", action), TIMEOUT_S)
 
 
-async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTest:
+async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTestResult:
     """Create a device with fence_dummy, and return the result of `quorate fence test`."""
     world.agents = AGENTS  # type: ignore[assignment]
     device = NewFenceDevice(name="device", agent="fence_dummy", plugs=plugs, parameters=parameters, timeout_s=TIMEOUT_S)

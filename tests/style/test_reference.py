@@ -22,9 +22,9 @@ from quorate.node.config.settings import SETTING_RANGES, Settings
 from quorate.node.sentinel.node_cgroups import NODE_CPU_WEIGHT
 from quorate.runtime.own_programs import RESTART_EXIT_STATUS
 from quorate.runtime.process_setup import DAEMON_NICE, DAEMON_OOM_SCORE_ADJ
-from quorate.schema.checks import ShownCheckState
+from quorate.schema.checks import CheckDisplayState
 from quorate.schema.objects import NodeState
-from quorate.schema.resources import RunState
+from quorate.schema.resources import JobRunState
 from quorate.schema.tokens import TokenState
 
 ROOT = Path(__file__).parents[2]
@@ -96,9 +96,9 @@ STATES = {
         DisplayResourceState,
         IncidentOutcome,
         TokenState,
-        RunState,
+        JobRunState,
         DrillState,
-        ShownCheckState,
+        CheckDisplayState,
     ),
     "networks.md": (NetworkState, InterfaceState),
 }

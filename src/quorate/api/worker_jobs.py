@@ -24,10 +24,10 @@ from quorate.model.base import LocalValue, Value, encode, encode_all_fields, rep
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 from quorate.schema.previews import Preview
 
-_NO_TIME: Final = AsOf(generation=0, revision=0, age_s=0.0, answered_by="")
+_NO_TIME: Final = Freshness(generation=0, revision=0, age_s=0.0, answered_by="")
 _VERBS: Final = {"PUT": "set", "POST": "create", "PATCH": "change", "DELETE": "delete"}
 
 
@@ -88,7 +88,7 @@ def preview_response(
 
 def _digest(preview: Preview) -> str:
     """Hash a dry run's effects, without the explanations and timings, which can differ between runs."""
-    steps = tuple(replace(step, why=(), reason_data=(), away_ms=0) for step in preview.steps)
+    steps = tuple(replace(step, why=(), reason_data=(), downtime_ms=0) for step in preview.steps)
     unserved, waiting = (
         tuple(replace(one, why=(), reason_data=()) for one in found) for found in (preview.unserved, preview.waiting)
     )

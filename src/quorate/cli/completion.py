@@ -42,7 +42,7 @@ class ObjectNameType(click.types.StringParamType):
         from quorate.cli.session import Session
         from quorate.client.errors import CallFailed
         from quorate.model.problems import Refused
-        from quorate.schema.names import Names
+        from quorate.schema.names import NameList
 
         del param
         path = self._path or LIST_PATHS_BY_METAVAR.get(str(ctx.params.get("kind")).upper())
@@ -50,7 +50,7 @@ class ObjectNameType(click.types.StringParamType):
             return []
         session = Session(as_json=False, endpoint=ctx.params.get("endpoint") or "")
         try:
-            names = session.fetch(Names, path).all()
+            names = session.fetch(NameList, path).all()
         except (CallFailed, Refused):
             return []
         finally:

@@ -97,7 +97,7 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
         group=group, id=secrets.token_hex(4), action="inspect", directory=directory, will_adopt=True
     )
     run_job(session, node, job)
-    session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=directory)
+    session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, directory=directory)
     try:
         session.change("POST", "groups", group, "stop")  # the adoption is refused if the stop has failed
         changed = session.change("POST", "groups", group, "adopt", body=body)

@@ -9,7 +9,7 @@ from quorate.model.base import replace
 if TYPE_CHECKING:
     from quorate.cli.session import Session
     from quorate.model.problems import Problem
-    from quorate.schema.can_run import CanRunRequest
+    from quorate.schema.can_run import ResourcePreflightRequest
     from quorate.schema.changes import ChangeResponse
 
 PREFLIGHT_TIMEOUT_S: Final = 4.0
@@ -24,7 +24,9 @@ def with_preflight_warnings(changed: ChangeResponse, found: tuple[Problem, ...])
     return replace(changed, warnings=(*dict.fromkeys(found), *others))
 
 
-def run_preflight(session: Session, request: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:
+def run_preflight(
+    session: Session, request: ResourcePreflightRequest, *, needs_address: bool = False
+) -> tuple[Problem, ...]:
     """Check whether the nodes could run a resource, and return a warning for each failed prerequisite.
 
     Request errors are ignored, because the cluster rejects the change itself if it is invalid. With `needs_address`,
@@ -33,13 +35,15 @@ def run_preflight(session: Session, request: CanRunRequest, *, needs_address: bo
     from quorate.client.errors import OutcomeUnknown, Unavailable
     from quorate.model.problems import Refused, error, warning
     from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE
-    from quorate.schema.can_run import CanRunResponse
+    from quorate.schema.can_run import ResourcePreflightResponse
 
     try:
-        answer = session.cluster.request(CanRunResponse, "POST", "can-run", body=request, timeout_s=PREFLIGHT_TIMEOUT_S)
+        answer = session.cluster.request(
+            ResourcePreflightResponse, "POST", "can-run", body=request, timeout_s=PREFLIGHT_TIMEOUT_S
+        )
     except (Refused, Unavailable, OutcomeUnknown):
         return ()
-    for one in answer.checks if needs_address and not answer.silent else ():
+    for one in answer.checks if needs_address and not answer.unreachable else ():
         if one.code == "interface_exists" and not one.passed_on:
             raise Refused([error("address_on_no_node", where="--address", finding=one.what)])
     found = [
@@ -53,6 +57,6 @@ def run_preflight(session: Session, request: CanRunRequest, *, needs_address: bo
         for one in answer.checks
         if not one.passed
     ]
-    if answer.silent:
-        found.append(warning("nodes_not_checked", nodes=", ".join(answer.silent)))
+    if answer.unreachable:
+        found.append(warning("nodes_not_checked", nodes=", ".join(answer.unreachable)))
     return tuple(found)

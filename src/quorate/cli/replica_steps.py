@@ -18,7 +18,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.text.formatting import humanize_identifier, join_names
 from quorate.runtime.threads import in_thread, start_thread
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.groups import MoveRequest, ReplicaChoice
+from quorate.schema.groups import MoveRequest, ReplicaActionRequest
 from quorate.schema.objects import GroupView, ReplicationView
 
 PROGRESS_INTERVAL_S: Final = 3.0
@@ -40,7 +40,7 @@ def restart_or_rebuild_replica(
     session: Session, group: str, node: str, verb: Literal["restart", "rebuild"]
 ) -> ChangeResponse:
     """Restart or rebuild the replica on one node, printing its progress. Return the cluster's response."""
-    request = partial(session.change, "POST", "groups", group, f"{verb}-replica", body=ReplicaChoice(node=node))
+    request = partial(session.change, "POST", "groups", group, f"{verb}-replica", body=ReplicaActionRequest(node=node))
     return asyncio.run(_with_progress(request, Session(as_json=False, endpoint=session.endpoint), group, node))
 
 
@@ -58,7 +58,7 @@ def rolling_restart(session: Session, group: str) -> ChangeResponse:
         )
     # Preview all steps first, so that a refusal comes before any restart.
     asked = [
-        session.change("POST", "groups", group, "restart-replica", body=ReplicaChoice(node=node), preview=True)
+        session.change("POST", "groups", group, "restart-replica", body=ReplicaActionRequest(node=node), preview=True)
         for node in others
     ]
     planned = session.change("POST", "groups", group, "move", body=MoveRequest(), preview=True)

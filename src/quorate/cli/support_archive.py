@@ -25,11 +25,11 @@ from quorate.schema.changes import OperationList
 from quorate.schema.checks import CheckList
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
-from quorate.schema.networks import PathMatrix
+from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import ClusterStatus, ResourceList
 from quorate.schema.properties import PropertyList
 from quorate.schema.quorum import QuorumView
-from quorate.schema.support import LogPart, LogRequest, MachineDescription
+from quorate.schema.support import LogChunk, LogRequest, MachineDescription
 
 T = TypeVar("T")
 
@@ -37,7 +37,7 @@ COLLECTED_API_PATHS: Final[tuple[tuple[str, type[Value]], ...]] = (
     ("cluster", ClusterStatus),
     ("resources", ResourceList),
     ("quorum", QuorumView),
-    ("paths", PathMatrix),
+    ("paths", HeartbeatPathMatrix),
     ("properties", PropertyList),
     ("incidents", IncidentList),
     ("history", PastChanges),
@@ -97,7 +97,7 @@ class SupportArchive(MutableState):
         while left > 0 and any(ends.values()):
             for name in [name for name, end in ends.items() if end]:
                 part = self.cluster.request(
-                    LogPart, "POST", "nodes", node, "log", body=LogRequest(name=name, end=ends[name])
+                    LogChunk, "POST", "nodes", node, "log", body=LogRequest(name=name, end=ends[name])
                 )
                 content = gzip.decompress(part.text)
                 parts[name].insert(0, content)

@@ -20,7 +20,7 @@ from quorate.schema.events import Event
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.groups import MoveRequest
 from quorate.schema.history import PastChange, PastChanges
-from quorate.schema.incidents import IncidentLine, IncidentList
+from quorate.schema.incidents import IncidentList, IncidentSummary
 from quorate.schema.nodes import DrainRequest
 from quorate.schema.objects import (
     ClusterStatus,
@@ -159,7 +159,7 @@ class AsyncCluster:
 
     async def incidents(
         self, *, group: str = "", after: str = "", limit: int | None = None
-    ) -> tuple[IncidentLine, ...]:
+    ) -> tuple[IncidentSummary, ...]:
         """Return the incidents, newest first. `group` selects those that affected this group.
 
         With `limit`, return only this number of incidents. With `after`, return those that are older than the incident

@@ -30,7 +30,7 @@ def convert_alerts(report: ImportReport, section: CibElement) -> dict[str, Alert
         if enabled is not None and enabled.as_bool:
             report.mark_unneeded(enabled.part)
         name, path = names.preserve(alert.take("id"), report, alert), alert.take("path")
-        found[name] = AlertReceiverEntry(way="command", target=path, user=ALERT_AGENT_USER)
+        found[name] = AlertReceiverEntry(mode="command", target=path, user=ALERT_AGENT_USER)
         report.mark_imported(alert, f"alert receiver {name}")
         report.mark_changed(alert, warning("import_alert_data", name=name, program=path, user=ALERT_AGENT_USER))
         for recipient in alert.all("recipient"):

@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 from quorate.model.base import LocalValue
 from quorate.model.text.formatting import format_duration_ms, pluralize
-from quorate.schema.previews import Preview, StepView
+from quorate.schema.previews import PredictedStepView, Preview
 
 ObjectKind = Literal["groups", "nodes", "resources"]
 Role = Literal["operator", "administrator"]
@@ -311,7 +311,7 @@ def action_effects(preview: Preview, groups: int = 0) -> ActionEffects:
         GroupEffect(one.group, "not served", "; ".join(one.why), True) for one in preview.unserved if not one.before
     ]
     waiting = [GroupEffect(one.group, "stays", "; ".join(one.why), True) for one in preview.waiting]
-    steps = dict[str, list[StepView]]()
+    steps = dict[str, list[PredictedStepView]]()
     for step in preview.steps:
         if step.anyway:
             continue
@@ -319,7 +319,7 @@ def action_effects(preview: Preview, groups: int = 0) -> ActionEffects:
     worst = {one.group for one in (*offline, *waiting)}
     rows = [*offline, *waiting, *(_consequence(group, found) for group, found in steps.items() if group not in worst)]
     facts = list[tuple[str, str]]()
-    if times := [step.away_ms for found in steps.values() for step in found if step.away_ms]:
+    if times := [step.downtime_ms for found in steps.values() for step in found if step.downtime_ms]:
         longest, each = format_duration_ms(max(times)), " each" if len(times) > 1 else ""
         shortest = "" if format_duration_ms(min(times)) == longest else f"{format_duration_ms(min(times))} to "
         facts.append(("Interruption", f"about {shortest}{longest}{each}, as last time"))
@@ -335,7 +335,7 @@ def action_effects(preview: Preview, groups: int = 0) -> ActionEffects:
     return ActionEffects(_summary(preview, rows, offline, waiting), bool(worst), tuple(rows), tuple(facts))
 
 
-def _consequence(group: str, steps: list[StepView]) -> GroupEffect:
+def _consequence(group: str, steps: list[PredictedStepView]) -> GroupEffect:
     moves = [step for step in steps if step.what in {"move", "place"}]
     # A decision's reasons are more informative than its cause, and the first reason matters most.
     reasons = [reason.text for step in moves or steps for reason in step.reason_data[:1]]

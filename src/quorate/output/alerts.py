@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import format_utc_time
-from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest, AlertView
+from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTestResult, AlertView
 
 
 def receivers_page(found: AlertReceiverList) -> Page:
     """Format the list of alert receivers."""
     if not found.receivers:
         return Page((Section(sentences=("nobody is told about problems",)),))
-    rows = tuple((one.name, one.way, receiver_target(one), *_filters(one)) for one in found.receivers)
+    rows = tuple((one.name, one.mode, receiver_target(one), *_filters(one)) for one in found.receivers)
     return Page((Section(table=Table(("receiver", "way", "target", "from severity", "kinds"), rows)),))
 
 
@@ -30,7 +30,7 @@ def receiver_page(found: AlertReceiverView) -> Page:
     """Format the details of one alert receiver."""
     details = (
         ("receiver", found.name),
-        (found.way, receiver_target(found)),
+        (found.mode, receiver_target(found)),
         *zip(("from severity", "kinds"), _filters(found), strict=True),
         *((name, value) for name in ("server", "sender", "user") if (value := getattr(found, name))),
         *((name, "(missing)" if name in found.secrets_missing else "(set)") for name in found.secrets),
@@ -61,7 +61,7 @@ def deliveries_text(alert: AlertView) -> str:
     return ", ".join(f"{one.receiver}{words[one.result]}" for one in alert.deliveries)
 
 
-def alert_test_page(found: AlertTest) -> Page:
+def alert_test_page(found: AlertTestResult) -> Page:
     """Format the result of sending a test alert."""
     if found.succeeded:
         return Page((Section(sentences=(f"{found.answered_by} has sent a test message to {found.receiver}",)),))

@@ -10,7 +10,7 @@ from quorate.model.text.formatting import humanize_identifier
 from quorate.output.incidents import incident_headline, incident_outcome
 from quorate.output.times import DisplayClock
 from quorate.schema.history import PastChange, PastChanges
-from quorate.schema.incidents import IncidentLine
+from quorate.schema.incidents import IncidentSummary
 
 MAX_RECENT_ENTRIES: Final = 6
 
@@ -117,7 +117,7 @@ def change_entries(clock: DisplayClock, changes: PastChanges) -> tuple[ActivityE
 
 
 def recent_activity(
-    clock: DisplayClock, changes: PastChanges, incidents: tuple[IncidentLine, ...]
+    clock: DisplayClock, changes: PastChanges, incidents: tuple[IncidentSummary, ...]
 ) -> list[ActivityEntry]:
     """Return the latest changes and incidents, merged, newest first."""
     found = [(one.record.at, change_entry(clock, one)) for one in changes.changes]
@@ -125,6 +125,6 @@ def recent_activity(
     return [line for _, line in sorted(found, key=lambda pair: pair[0], reverse=True)[:MAX_RECENT_ENTRIES]]
 
 
-def incident_entry(clock: DisplayClock, one: IncidentLine) -> ActivityEntry:
+def incident_entry(clock: DisplayClock, one: IncidentSummary) -> ActivityEntry:
     """Format an incident as a one-line entry."""
     return ActivityEntry(clock.when(one.at), incident_headline(one), incident_outcome(one), f"/incidents/{one.id}")

@@ -12,9 +12,9 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.output.incidents import incident_headline
 from quorate.output.times import DisplayClock
-from quorate.schema.incidents import IncidentLine, IncidentList
+from quorate.schema.incidents import IncidentList, IncidentSummary
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
-from quorate.schema.previews import Forecast, LossView
+from quorate.schema.previews import FailureImpactView, Forecast
 
 LAGGING_DATA_AGE_S: Final = 3.0
 STALE_DATA_AGE_S: Final = 10.0
@@ -41,7 +41,7 @@ class ClusterSummary(LocalValue):
     status: ClusterStatus
     me: WhoAmI
     forecast: Forecast
-    incidents: tuple[IncidentLine, ...]
+    incidents: tuple[IncidentSummary, ...]
     clock: DisplayClock
 
     @property
@@ -162,7 +162,7 @@ def failover_targets(forecast: Forecast) -> dict[str, str]:
     }
 
 
-def node_loss_forecasts(forecast: Forecast) -> tuple[LossView, ...]:
+def node_loss_forecasts(forecast: Forecast) -> tuple[FailureImpactView, ...]:
     """Return the predicted effect of losing each node."""
     return tuple(loss for loss in forecast.losses if loss.kind == "node")
 
@@ -197,7 +197,7 @@ def checks_indicator(status: ClusterStatus) -> StatusIndicator | None:
     )
 
 
-def incident_indicator(incidents: tuple[IncidentLine, ...], clock: DisplayClock) -> StatusIndicator | None:
+def incident_indicator(incidents: tuple[IncidentSummary, ...], clock: DisplayClock) -> StatusIndicator | None:
     """Return the indicator for the latest incident, or None if there is none."""
     if not incidents:
         return None

@@ -12,6 +12,6 @@ def drills_page(found: DrillList) -> Page:
     if not found.drills:
         return Page((Section(sentences=("there was no drill yet",)),))
     rows = tuple(
-        (one.id, format_utc_time(one.at), one.author, f"{one.kind} {one.target}", one.sentence) for one in found.drills
+        (one.id, format_utc_time(one.at), one.author, f"{one.kind} {one.target}", one.summary) for one in found.drills
     )
     return Page((Section(table=Table(("id", "requested (UTC)", "by", "drill", "result"), rows)),))

@@ -28,8 +28,8 @@ def group_page(found: GroupExplanation) -> Page:
     able = [node.why for node in others if node.rank and node.node not in equal]
     if equal and not found.headline.endswith(" equally good."):
         able.insert(0, f"{join_names(equal)} {'is' if len(equal) == 1 else 'are'} equally good")
-    if found.copies is not None:  # the instance table already shows these sentences
-        told = "; ".join(one.detail for one in found.copies.nodes)
+    if found.instances is not None:  # the instance table already shows these sentences
+        told = "; ".join(one.detail for one in found.instances.nodes)
         why, waits = (
             tuple(one for one in both if one not in told) for both in (found.why_not_running, found.waits_for)
         )
@@ -44,7 +44,7 @@ def group_page(found: GroupExplanation) -> Page:
         Section("What the cluster does next", sentences=found.due_now),
         Section("What would help", sentences=found.what_would_help),
         *replicas_section(found.replication),
-        *instances_section(found.copies),
+        *instances_section(found.instances),
         Section("Other nodes that can run it, the best first", sentences=tuple(able)),
         Section("Nodes that cannot run it", sentences=tuple(node.why for node in others if not node.rank)),
     )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.messages.message import with_node_prefix
 from quorate.output.page import Page, Section, Table
-from quorate.schema.fencing import FenceAttemptView, FenceCheck, FenceDeviceList, FenceDeviceView, FenceTest
+from quorate.schema.fencing import FenceAttemptView, FenceCheck, FenceDeviceList, FenceDeviceView, FenceTestResult
 
 
 def fence_devices_page(found: FenceDeviceList) -> Page:
@@ -51,7 +51,7 @@ def fence_device_page(device: FenceDeviceView) -> Page:
     return Page((Section(details=details), Section("Calls", table=Table(columns, rows))))
 
 
-def fence_test_page(found: FenceTest) -> Page:
+def fence_test_page(found: FenceTestResult) -> Page:
     """Return the page with the results of a fence device test."""
     rows = tuple((check.node or "(device)", check.action, _result(check), check.found) for check in found.checks)
     words = (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.text.formatting import format_duration_ms, pluralize
 from quorate.output.page import Page, Section, Table
-from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
+from quorate.schema.previews import FailureImpactView, Forecast, PredictedStepView, Preview, UnavailableGroupView
 
 
 def preview_page(found: Preview) -> Page:
@@ -44,11 +44,11 @@ def _further_losses_text(count: int) -> str:
     return f"{pluralize(count, 'more voter')} could fail"
 
 
-def step_sentence(step: StepView) -> str:
+def step_sentence(step: PredictedStepView) -> str:
     """Describe one predicted step, such as a group's move, in a sentence."""
     why = f": {'; '.join(step.why)}" if step.why else ""
     anyway = " (this happens in any case)" if step.anyway else ""
-    away = f"about {format_duration_ms(step.away_ms)}" if step.away_ms else ""
+    away = f"about {format_duration_ms(step.downtime_ms)}" if step.downtime_ms else ""
     named, many = ", ".join(step.resources), len(step.resources) > 1
     match step.what:
         case "place":
@@ -70,7 +70,7 @@ def step_sentence(step: StepView) -> str:
     return text + anyway + why + (f"; but {'; '.join(step.delays)}" if step.delays else "")
 
 
-def offline_group_sentence(one: UnservedView) -> str:
+def offline_group_sentence(one: UnavailableGroupView) -> str:
     """Return a sentence that names a group that would end up offline, and the reasons."""
     why = f": {'; '.join(one.why)}" if one.why else ""
     return f"group {one.group}{' (not online now either)' if one.before else ''}{why}"
@@ -108,7 +108,7 @@ def forecast_page(found: Forecast) -> Page:
     return Page(tuple(sections))
 
 
-def _group_result(step: StepView) -> str:
+def _group_result(step: PredictedStepView) -> str:
     match step.what:
         case "hold":
             return f"{step.group} on hold on {step.target}"
@@ -122,7 +122,7 @@ def _group_result(step: StepView) -> str:
             return f"{step.group} to {step.target}"
 
 
-def _no_target_sentences(loss: LossView) -> tuple[str, ...]:
+def _no_target_sentences(loss: FailureImpactView) -> tuple[str, ...]:
     proof = (
         f"without {loss.lost}: group {g} cannot start until it is confirmed that {loss.lost} is off"
         for g in loss.needs_proof

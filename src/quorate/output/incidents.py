@@ -6,21 +6,21 @@ from quorate.model.monitoring.incident import PhaseDurations
 from quorate.model.text.formatting import humanize_identifier, pluralize
 from quorate.output.page import Page, Section, Table, truncation_note
 from quorate.output.times import format_utc_time
-from quorate.schema.incidents import IncidentLine, IncidentList, IncidentView
+from quorate.schema.incidents import IncidentList, IncidentSummary, IncidentView
 
 FAILOVER_PHASES = ("detect", "fence", "decide", "stop", "start")
 
 
-def incident_headline(found: IncidentLine | IncidentView) -> str:
+def incident_headline(found: IncidentSummary | IncidentView) -> str:
     """Return a short description of what happened, such as `node n5 failed`."""
-    what, _ = _split_summary(found.sentence)
+    what, _ = _split_summary(found.summary)
     before, _, rest = what.partition(" (")
     return before + rest.rpartition(")")[2]  # the reason in parentheses can be long and can nest
 
 
-def incident_outcome(found: IncidentLine | IncidentView) -> str:
+def incident_outcome(found: IncidentSummary | IncidentView) -> str:
     """Return the part of the incident's summary that says what happened to the groups."""
-    return _split_summary(found.sentence)[1]
+    return _split_summary(found.summary)[1]
 
 
 def _split_summary(sentence: str) -> tuple[str, str]:
@@ -43,7 +43,7 @@ def incident_list_page(found: IncidentList) -> Page:
     """Return a page with one row for each incident, the newest first."""
     if not found.incidents:
         return Page((Section(sentences=("no incident is recorded",)),))
-    rows = tuple((one.id, format_utc_time(one.at), ", ".join(one.nodes), one.sentence) for one in found.incidents)
+    rows = tuple((one.id, format_utc_time(one.at), ", ".join(one.nodes), one.summary) for one in found.incidents)
     table = Table(("id", "began (UTC)", "nodes", "what happened"), rows)
     return Page((Section(table=table), *truncation_note(len(rows), found.total, "incident")))
 
@@ -52,7 +52,7 @@ def incident_page(found: IncidentView) -> Page:
     """Return the page of one incident: what happened, the phases, the result for each group, the timeline."""
     began = f"incident {found.id}, began {format_utc_time(found.at)} UTC"
     rows = tuple(
-        (one.group, one.former, one.owner, humanize_identifier(one.outcome), *_phase_durations(one.durations))
+        (one.group, one.previous_owner, one.owner, humanize_identifier(one.outcome), *_phase_durations(one.durations))
         for one in found.groups
     )
     reasons = tuple(f"group {one.group}: {one.why}" for one in found.groups if one.why)
@@ -63,7 +63,7 @@ def incident_page(found: IncidentView) -> Page:
         tuple(
             section
             for section in (
-                Section(sentences=(found.sentence, began)),
+                Section(sentences=(found.summary, began)),
                 Section("Why not online", sentences=reasons) if reasons else None,
                 Section(
                     "Groups", sentences=more, table=Table(("group", "from", "to", "outcome", *FAILOVER_PHASES), rows)

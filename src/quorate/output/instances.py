@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.text.formatting import humanize_identifier, join_names
 from quorate.output.page import Section, Table
-from quorate.schema.objects import CloneView, GroupView
+from quorate.schema.objects import ClonedGroupView, GroupView
 
 MAX_INSTANCE_ROWS = 8
 """With more nodes than this, nodes in the same state share a row."""
@@ -12,18 +12,18 @@ MAX_INSTANCE_ROWS = 8
 
 def location_text(group: GroupView) -> str:
     """Return where a group runs: its owner, both nodes of a move, or the number of nodes with an instance."""
-    if group.copies is not None:
-        return group.copies.place if group.desired_state == "online" or group.copies.working else ""
+    if group.instances is not None:
+        return group.instances.place if group.desired_state == "online" or group.instances.working else ""
     return f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner
 
 
 def runs_on(group: GroupView, node: str) -> bool:
     """Return True if the node owns the group or has an instance of it."""
-    instances = group.copies.nodes if group.copies is not None else ()
+    instances = group.instances.nodes if group.instances is not None else ()
     return group.owner == node or any(one.node == node and one.state != "offline" for one in instances)
 
 
-def instances_section(instances: CloneView | None) -> tuple[Section, ...]:
+def instances_section(instances: ClonedGroupView | None) -> tuple[Section, ...]:
     """Return the table of a cloned group's instances, or nothing if the group is not cloned."""
     if instances is None:
         return ()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.output.page import Page, Section, Table
-from quorate.schema.networks import PathMatrix, PathView
+from quorate.schema.networks import HeartbeatPathMatrix, HeartbeatPathView
 from quorate.schema.objects import InterfaceView, NetworkView
 
 
@@ -77,7 +77,7 @@ def interface_page(interface: InterfaceView) -> Page:
     return Page((Section(details=details),))
 
 
-def heartbeat_matrix_page(matrix: PathMatrix) -> Page:
+def heartbeat_matrix_page(matrix: HeartbeatPathMatrix) -> Page:
     """Format the heartbeat matrix of each network. Rows are receiving nodes, columns are sending nodes."""
     sections = []
     for network in dict.fromkeys(path.network for path in matrix.paths):
@@ -102,7 +102,7 @@ def heartbeat_matrix_page(matrix: PathMatrix) -> Page:
     return Page(tuple(sections))
 
 
-def _path_cell(path: PathView | None) -> str:
+def _path_cell(path: HeartbeatPathView | None) -> str:
     if path is None:
         return "-"
     if not path.heard:
@@ -113,6 +113,6 @@ def _path_cell(path: PathView | None) -> str:
     return f"{trip}, {path.loss:.0%} lost" if path.missing else trip
 
 
-def _loss_sentence(path: PathView) -> str:
+def _loss_sentence(path: HeartbeatPathView) -> str:
     last = ", ".join(f"{heartbeat.serial} ({heartbeat.before_loss_ms} ms)" for heartbeat in path.history)
     return f"{path.hearer} no longer hears {path.sender}; last heartbeats (time before the loss): {last}"

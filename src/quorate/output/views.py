@@ -22,16 +22,16 @@ from quorate.output.property_value import value_text
 from quorate.output.replicas import replicas_section, replicas_summary
 from quorate.output.status import cluster_details, is_outdated, status_headline
 from quorate.output.times import format_utc_time
-from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest
+from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTestResult
 from quorate.schema.changes import OperationList
 from quorate.schema.checks import CheckList, CheckView
 from quorate.schema.cluster import ClusterCertificateView
 from quorate.schema.events import Event
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
-from quorate.schema.fencing import FenceDeviceList, FenceDeviceView, FenceTest
+from quorate.schema.fencing import FenceDeviceList, FenceDeviceView, FenceTestResult
 from quorate.schema.group_sets import GroupSetList, GroupSetView
 from quorate.schema.incidents import IncidentList, IncidentView
-from quorate.schema.networks import PathMatrix
+from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import (
     ClusterStatus,
     FailureCounts,
@@ -51,7 +51,7 @@ from quorate.schema.previews import Forecast, Preview
 from quorate.schema.quorum import QuorumView
 from quorate.schema.resource_types import TypeCheckResult, TypeList, TypeView
 from quorate.schema.resources import JobRunList
-from quorate.schema.tokens import NewToken, TokenList
+from quorate.schema.tokens import NewTokenResponse, TokenList
 from quorate.schema.users import SessionList, UserList
 
 V = TypeVar("V", bound=Value)
@@ -87,15 +87,15 @@ def _checks(value: CheckList | CheckView) -> Page:
     return checks_page(value) if isinstance(value, CheckList) else check_page(value)
 
 
-def _fencing(value: FenceDeviceList | FenceDeviceView | FenceTest) -> Page:
+def _fencing(value: FenceDeviceList | FenceDeviceView | FenceTestResult) -> Page:
     from quorate.output.fencing import fence_device_page, fence_devices_page, fence_test_page
 
-    if isinstance(value, FenceTest):
+    if isinstance(value, FenceTestResult):
         return fence_test_page(value)
     return fence_devices_page(value) if isinstance(value, FenceDeviceList) else fence_device_page(value)
 
 
-def _new_token(value: NewToken) -> Page:
+def _new_token(value: NewTokenResponse) -> Page:
     expires = f"the token expires at {format_utc_time(value.expires_at)} UTC; one machine can join with it"
     details = (("token", value.token), ("id", value.id))
     return Page((Section(details=details, sentences=(expires,)),))
@@ -181,7 +181,7 @@ def _job_runs(shown: JobRunList) -> Table:
 def _certificate(shown: ClusterCertificateView) -> Page:
     if not shown.names:
         return Page((Section(details=(("certificate", "none, because the cluster has no address of its own"),)),))
-    source = "an administrator" if shown.from_site else "the cluster itself"
+    source = "an administrator" if shown.is_custom else "the cluster itself"
     details = (
         ("addresses and names", ", ".join(shown.names)),
         ("given by", source if shown.certificate else "the cluster itself, within the next seconds"),
@@ -213,7 +213,7 @@ def _resource_type(shown: TypeView) -> Page:
         (
             one.name,
             "required" if one.required else _amount(one.default, one.unit),
-            one.words + (f": {', '.join(one.choices)}" if one.choices else ""),
+            one.description + (f": {', '.join(one.choices)}" if one.choices else ""),
         )
         for one in shown.properties
     )
@@ -353,7 +353,7 @@ def _group(group: GroupView) -> Page:
     details = (
         ("group", group.name),
         ("state", f"{humanize_identifier(group.state)} (desired state: {group.desired_state})"),
-        ("owner", group.owner or "none") if group.copies is None else ("works on", group.copies.place),
+        ("owner", group.owner or "none") if group.instances is None else ("works on", group.instances.place),
         *((("preferred owners", ", ".join(group.preferred_owners)),) if group.preferred_owners else ()),
         *((("depends on", group.depends_on),) if group.depends_on else ()),
         *((("flags", ", ".join(humanize_identifier(flag) for flag in group.flags)),) if group.flags else ()),
@@ -366,7 +366,7 @@ def _group(group: GroupView) -> Page:
     if why:
         sections.append(Section("Why it came to this node, as things were then", sentences=why))
     sections.append(Section("Resources", table=_resources(group.resources, with_group=False)))
-    sections += (*replicas_section(group.replication), *instances_section(group.copies))
+    sections += (*replicas_section(group.replication), *instances_section(group.instances))
     return Page(tuple(sections))
 
 
@@ -468,13 +468,13 @@ _PAGES: Final = {
     **_entry(AlertReceiverList, receivers_page),
     **_entry(AlertReceiverView, receiver_page),
     **_entry(AlertList, alerts_page),
-    **_entry(AlertTest, alert_test_page),
+    **_entry(AlertTestResult, alert_test_page),
     **_entry(FenceDeviceList, _fencing),
     **_entry(FenceDeviceView, _fencing),
-    **_entry(FenceTest, _fencing),
+    **_entry(FenceTestResult, _fencing),
     **_entry(NetworkList, lambda value: _table_page(network_table(value.networks))),
     **_entry(InterfaceList, lambda value: _table_page(interface_table(value.interfaces))),
-    **_entry(PathMatrix, heartbeat_matrix_page),
+    **_entry(HeartbeatPathMatrix, heartbeat_matrix_page),
     **_entry(NetworkView, network_page),
     **_entry(InterfaceView, interface_page),
     **_entry(NodeView, _node),
@@ -488,7 +488,7 @@ _PAGES: Final = {
     **_entry(IncidentView, incident_page),
     **_entry(IncidentList, incident_list_page),
     **_entry(QuorumView, _quorum),
-    **_entry(NewToken, _new_token),
+    **_entry(NewTokenResponse, _new_token),
     **_entry(TypeList, _type_list),
     **_entry(TypeCheckResult, _type_checks),
     **_entry(TypeView, _resource_type),

@@ -6,14 +6,14 @@ from typing import Literal
 
 from quorate.model.base import Value
 from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class NewAlertReceiver(Value, frozen=True, kw_only=True):
     """The request to create an alert receiver: a mail address, a webhook or a program."""
 
     name: str
-    way: AlertMode
+    mode: AlertMode
     target: str = ""
     severity: AlertSeverity = "warning"
     kinds: tuple[str, ...] = ()
@@ -28,7 +28,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
     """The request to change a receiver. A null field stays unchanged. A null secret is removed."""
 
-    way: AlertMode | None = None
+    mode: AlertMode | None = None
     target: str | None = None
     severity: AlertSeverity | None = None
     kinds: tuple[str, ...] | None = None
@@ -44,7 +44,7 @@ class AlertReceiverView(Value, frozen=True, kw_only=True):
     """The settings of an alert receiver. Secrets are listed by name only."""
 
     name: str
-    way: AlertMode
+    mode: AlertMode
     target: str
     severity: AlertSeverity
     kinds: tuple[str, ...]
@@ -61,7 +61,7 @@ class AlertReceiverView(Value, frozen=True, kw_only=True):
 class AlertReceiverList(Value, frozen=True, kw_only=True):
     """All alert receivers, sorted by name."""
 
-    as_of: AsOf
+    as_of: Freshness
     receivers: tuple[AlertReceiverView, ...]
 
 
@@ -92,11 +92,11 @@ class AlertView(Value, frozen=True, kw_only=True):
 class AlertList(Value, frozen=True, kw_only=True):
     """The recent alerts, newest first."""
 
-    as_of: AsOf
+    as_of: Freshness
     alerts: tuple[AlertView, ...]
 
 
-class AlertTest(Value, frozen=True, kw_only=True):
+class AlertTestResult(Value, frozen=True, kw_only=True):
     """The result of sending a test alert to a receiver."""
 
     receiver: str

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.monitoring.availability import InterruptionCause
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class InterruptionsView(Value, frozen=True, kw_only=True):
@@ -35,6 +35,6 @@ class GroupAvailabilityView(Value, frozen=True, kw_only=True):
 class AvailabilityList(Value, frozen=True, kw_only=True):
     """The availability of all groups in a month, lowest first."""
 
-    as_of: AsOf
+    as_of: Freshness
     month: str
     groups: tuple[GroupAvailabilityView, ...] = ()

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 from quorate.schema.resources import NewResource
 
 
-class CanRunRequest(Value, frozen=True, kw_only=True):
+class ResourcePreflightRequest(Value, frozen=True, kw_only=True):
     """The request to check whether the possible owners could run a new resource."""
 
     type: str
@@ -17,7 +17,7 @@ class CanRunRequest(Value, frozen=True, kw_only=True):
     possible_owners: tuple[str, ...] = ()
 
 
-class CheckView(Value, frozen=True, kw_only=True):
+class PreflightCheckView(Value, frozen=True, kw_only=True):
     """One prerequisite of the resource, and which nodes meet it."""
 
     code: str
@@ -35,15 +35,17 @@ class CheckView(Value, frozen=True, kw_only=True):
     """The result as a sentence."""
 
 
-class CanRunResponse(Value, frozen=True, kw_only=True):
+class ResourcePreflightResponse(Value, frozen=True, kw_only=True):
     """The results of the preflight check for a resource that does not exist yet."""
 
-    as_of: AsOf
-    checks: tuple[CheckView, ...] = ()
-    silent: tuple[str, ...] = ()
+    as_of: Freshness
+    checks: tuple[PreflightCheckView, ...] = ()
+    unreachable: tuple[str, ...] = ()
     """The nodes that are up, but did not respond in time."""
 
 
-def preflight_request(new: NewResource) -> CanRunRequest:
+def preflight_request(new: NewResource) -> ResourcePreflightRequest:
     """Build the preflight request for a new resource."""
-    return CanRunRequest(type=new.type, properties=new.properties, name=new.name, possible_owners=new.possible_owners)
+    return ResourcePreflightRequest(
+        type=new.type, properties=new.properties, name=new.name, possible_owners=new.possible_owners
+    )

@@ -8,7 +8,7 @@ from quorate.model.base import Value
 from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 from quorate.schema.previews import Preview
 
 
@@ -58,11 +58,11 @@ class Operation(Value, frozen=True, kw_only=True):
 class OperationList(Value, frozen=True, kw_only=True):
     """The operations in progress, oldest first."""
 
-    as_of: AsOf
+    as_of: Freshness
     operations: tuple[Operation, ...] = ()
 
 
-class NewName(Value, frozen=True, kw_only=True):
+class RenameRequest(Value, frozen=True, kw_only=True):
     """The request to rename an object. `name` is the new name."""
 
     name: str
@@ -78,7 +78,7 @@ class ChangeRequest(Value, frozen=True, kw_only=True):
     body: dict[str, Any] = {}
 
 
-class SeveralChanges(Value, frozen=True, kw_only=True):
+class BatchRequest(Value, frozen=True, kw_only=True):
     """The request to apply a batch of changes atomically. Each change sees the effects of the earlier ones."""
 
     changes: tuple[ChangeRequest, ...]

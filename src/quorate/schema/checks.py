@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
-ShownCheckState = Literal["passed", "failed", "recovering", "unknown"]
+CheckDisplayState = Literal["passed", "failed", "recovering", "unknown"]
 
 
 class CheckSettings(Value, frozen=True, kw_only=True):
@@ -46,11 +46,11 @@ class CheckChange(Value, frozen=True, kw_only=True):
     managed_by: str | None = None
 
 
-class CheckOnNode(Value, frozen=True, kw_only=True):
+class NodeCheckResult(Value, frozen=True, kw_only=True):
     """The result of a check on one node. *unknown*: the node is down, or has no result yet."""
 
     node: str
-    state: ShownCheckState
+    state: CheckDisplayState
     since: str = ""
     problem: str = ""
     """The error that made the check fail."""
@@ -60,11 +60,11 @@ class CheckView(NewCheck, frozen=True, kw_only=True):
     """A node check, the groups that need it, and its result on each node."""
 
     groups: tuple[str, ...] = ()
-    nodes: tuple[CheckOnNode, ...] = ()
+    nodes: tuple[NodeCheckResult, ...] = ()
 
 
 class CheckList(Value, frozen=True, kw_only=True):
     """All node checks."""
 
-    as_of: AsOf
+    as_of: Freshness
     checks: tuple[CheckView, ...]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.model.base import Value
 from quorate.model.cluster.nodes import EvictedNode
 from quorate.model.security.shared_keys import NodeKeys
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class DestroyRequest(Value, frozen=True, kw_only=True):
@@ -25,13 +25,13 @@ class CustomCertificate(Value, frozen=True, kw_only=True):
 class ClusterCertificateView(Value, frozen=True, kw_only=True):
     """The certificate that clients see at the cluster address."""
 
-    as_of: AsOf
+    as_of: Freshness
     names: tuple[str, ...] = ()
     """The addresses and DNS names of the cluster. Empty if the cluster has no address of its own."""
     certificate: str = ""
     """The certificate in PEM format. Empty if the cluster has none, or is still issuing it."""
     expires_at: str = ""
-    from_site: bool = False
+    is_custom: bool = False
     """True if an administrator provided the certificate."""
 
 

@@ -13,7 +13,7 @@ from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.checks import CheckSettings
-from quorate.schema.objects import AsOf, DesiredState
+from quorate.schema.objects import DesiredState, Freshness
 
 Settings = dict[str, PropertyValue]
 
@@ -72,7 +72,7 @@ class FenceDeviceEntry(Value, frozen=True, kw_only=True):
 class AlertReceiverEntry(Value, frozen=True, kw_only=True):
     """An alert receiver in a configuration file."""
 
-    way: AlertMode
+    mode: AlertMode
     target: str = ""
     severity: AlertSeverity = "warning"
     kinds: tuple[str, ...] = ()
@@ -105,7 +105,7 @@ class Configuration(Value, frozen=True, kw_only=True):
 class ConfigurationText(Value, frozen=True, kw_only=True):
     """The configuration of the cluster as the text of a file."""
 
-    as_of: AsOf
+    as_of: Freshness
     text: str
 
 
@@ -121,7 +121,7 @@ class ConfigurationRequest(Value, frozen=True, kw_only=True):
 class ConfigurationDifference(Value, frozen=True, kw_only=True):
     """The differences between the cluster and a configuration file."""
 
-    as_of: AsOf
+    as_of: Freshness
     objects: tuple[ObjectChange, ...] = ()
     """What `quorate apply` would change."""
     problems: tuple[Problem, ...] = ()

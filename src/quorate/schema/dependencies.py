@@ -54,7 +54,7 @@ class UnaffectedResource(Value, frozen=True, kw_only=True):
     by: tuple[str, ...]
 
 
-class ImpactView(Value, frozen=True, kw_only=True):
+class OfflineImpactView(Value, frozen=True, kw_only=True):
     """Shows which resources would go offline if a certain resource went offline."""
 
     resource: str

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.cluster.drills import DrillKind, DrillState
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class NewDrill(Value, frozen=True, kw_only=True):
@@ -15,11 +15,11 @@ class NewDrill(Value, frozen=True, kw_only=True):
     """The name of the node; for *crash*, the name of the resource."""
 
 
-class DrilledGroupView(Value, frozen=True, kw_only=True):
+class DrillDowntimeView(Value, frozen=True, kw_only=True):
     """The downtime of a group during a drill."""
 
     group: str
-    away_ms: int
+    downtime_ms: int
 
 
 class DrillView(Value, frozen=True, kw_only=True):
@@ -34,12 +34,12 @@ class DrillView(Value, frozen=True, kw_only=True):
     """When the drill was requested."""
     duration_s: float = 0.0
     """The time from the start of the drill until the whole cluster had recovered."""
-    sentence: str
-    groups: tuple[DrilledGroupView, ...] = ()
+    summary: str
+    groups: tuple[DrillDowntimeView, ...] = ()
 
 
 class DrillList(Value, frozen=True, kw_only=True):
     """The recorded drills, newest first."""
 
-    as_of: AsOf
+    as_of: Freshness
     drills: tuple[DrillView, ...] = ()

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.resources.workload import DisplayResourceState, GroupState
-from quorate.schema.objects import AsOf, CloneView, NodeState, ReasonView, ReplicationView
+from quorate.schema.objects import ClonedGroupView, Freshness, NodeState, ReasonView, ReplicationView
 
 
-class CandidateView(Value, frozen=True, kw_only=True):
+class CandidateNodeView(Value, frozen=True, kw_only=True):
     """Whether a node can own a group, at which rank, and why."""
 
     node: str
@@ -21,7 +21,7 @@ class CandidateView(Value, frozen=True, kw_only=True):
 class GroupExplanation(Value, frozen=True, kw_only=True):
     """Explains why a group is on its node, why the group does not run, and what would help."""
 
-    as_of: AsOf
+    as_of: Freshness
     group: str
     headline: str
     """A one-line summary, which no other field repeats: `web runs on n1, because n2 failed at 22:07.`"""
@@ -37,13 +37,13 @@ class GroupExplanation(Value, frozen=True, kw_only=True):
     waits_for: tuple[str, ...] = ()
     """What prevents the coordinator or the owner from bringing the group into its desired state."""
     what_would_help: tuple[str, ...] = ()
-    nodes: tuple[CandidateView, ...] = ()
+    nodes: tuple[CandidateNodeView, ...] = ()
     replication: ReplicationView | None = None
     """The replicas of the replicated resource, if the group has one."""
-    copies: CloneView | None = None
+    instances: ClonedGroupView | None = None
 
 
-class HostedView(Value, frozen=True, kw_only=True):
+class HostedGroupView(Value, frozen=True, kw_only=True):
     """A group on the node, in a node's explanation: why it is there, and what happens to it next."""
 
     group: str
@@ -53,7 +53,7 @@ class HostedView(Value, frozen=True, kw_only=True):
     """What will happen to the group next, or what the group waits for."""
 
 
-class ElsewhereView(Value, frozen=True, kw_only=True):
+class NonHostedGroupView(Value, frozen=True, kw_only=True):
     """A group on another node, in a node's explanation: whether it could run on this node.
 
     `rank` is the node's rank among the possible owners of the group, or 0 if the node cannot own the group. `why` gives
@@ -68,7 +68,7 @@ class ElsewhereView(Value, frozen=True, kw_only=True):
 class NodeExplanation(Value, frozen=True, kw_only=True):
     """Explains why a node is in its state, why it owns or cannot own each group, and its drain progress."""
 
-    as_of: AsOf
+    as_of: Freshness
     node: str
     headline: str
     """A one-line summary, which no other field repeats: `n2 is down, because it failed at 22:07.`"""
@@ -77,14 +77,14 @@ class NodeExplanation(Value, frozen=True, kw_only=True):
     what_would_help: tuple[str, ...] = ()
     leaving: tuple[str, ...] = ()
     """The groups that must still leave the node, each with the reason for its delay."""
-    hosts: tuple[HostedView, ...] = ()
-    elsewhere: tuple[ElsewhereView, ...] = ()
+    hosts: tuple[HostedGroupView, ...] = ()
+    elsewhere: tuple[NonHostedGroupView, ...] = ()
 
 
 class ResourceExplanation(Value, frozen=True, kw_only=True):
     """Explains why a resource is in its state, what the resource waits for, and what happens if it fails again."""
 
-    as_of: AsOf
+    as_of: Freshness
     resource: str
     group: str
     headline: str

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.cluster.fencing import FenceAction
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class NewFenceDevice(Value, frozen=True, kw_only=True):
@@ -26,7 +26,7 @@ class NewFenceDevice(Value, frozen=True, kw_only=True):
     managed_by: str = ""
 
 
-class FenceChange(Value, frozen=True, kw_only=True):
+class FenceDeviceChange(Value, frozen=True, kw_only=True):
     """The request to change a fence device. Fields that the request does not contain stay the same.
 
     The value null removes a parameter. `plugs` replaces the plugs of all nodes.
@@ -78,7 +78,7 @@ class FenceDeviceView(Value, frozen=True, kw_only=True):
 class FenceDeviceList(Value, frozen=True, kw_only=True):
     """Lists all fence devices. `without` names the nodes that no fence device can fence."""
 
-    as_of: AsOf
+    as_of: Freshness
     devices: tuple[FenceDeviceView, ...]
     without: tuple[str, ...] = ()
 
@@ -95,7 +95,7 @@ class FenceCheck(Value, frozen=True, kw_only=True):
     found: str
 
 
-class FenceTest(Value, frozen=True, kw_only=True):
+class FenceTestResult(Value, frozen=True, kw_only=True):
     """The result of testing a fence device. The node `answered_by` ran the test."""
 
     device: str

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.model.base import Value
 from quorate.model.resources.resource_type import NEVER_MS
 
-ALL_GROUPS = NEVER_MS
+STARTUP_COUNT_ALL = NEVER_MS
 """The startup count that means "all groups": 0xFFFFFFFF, as in Windows Server Failover Clustering."""
 
 

@@ -28,7 +28,7 @@ class MoveRequest(Value, frozen=True, kw_only=True):
     It stays queued until the group can move, or until the move is canceled."""
 
 
-class ReplicaChoice(Value, frozen=True, kw_only=True):
+class ReplicaActionRequest(Value, frozen=True, kw_only=True):
     """The request to restart or rebuild the replica on `node`."""
 
     node: str
@@ -49,5 +49,5 @@ class AdoptionRequest(Value, frozen=True, kw_only=True):
     """The request to adopt the data on `node` as authoritative. It replaces the data of all other replicas."""
 
     node: str
-    folder: str = ""
+    directory: str = ""
     """A directory beside the data directory, which then replaces it. Empty means the data directory itself."""

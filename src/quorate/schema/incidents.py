@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.monitoring.incident import IncidentEntry, IncidentNote, IncidentOutcome, PhaseDurations
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
-class IncidentLine(Value, frozen=True, kw_only=True):
+class IncidentSummary(Value, frozen=True, kw_only=True):
     """A short description of one incident."""
 
     id: str
@@ -19,14 +19,14 @@ class IncidentLine(Value, frozen=True, kw_only=True):
     has_recovered: bool
     """False if a group was not online again after `duration_ms`, so that its downtime was longer."""
     groups: int
-    sentence: str
+    summary: str
 
 
 class IncidentList(Value, frozen=True, kw_only=True):
     """The recorded incidents, newest first."""
 
-    as_of: AsOf
-    incidents: tuple[IncidentLine, ...] = ()
+    as_of: Freshness
+    incidents: tuple[IncidentSummary, ...] = ()
     total: int = 0
     """The number of incidents that match the request, including those that are not on this page."""
 
@@ -35,7 +35,7 @@ class IncidentGroupView(Value, frozen=True, kw_only=True):
     """Shows what happened to one group during an incident."""
 
     group: str
-    former: str
+    previous_owner: str
     owner: str
     outcome: IncidentOutcome
     why: str = ""
@@ -45,12 +45,12 @@ class IncidentGroupView(Value, frozen=True, kw_only=True):
 class IncidentView(Value, frozen=True, kw_only=True):
     """The cause of an incident, its timeline, and the duration of each phase."""
 
-    as_of: AsOf
+    as_of: Freshness
     id: str
     at: str
     cause: str
     nodes: tuple[str, ...]
-    sentence: str
+    summary: str
     duration_ms: int
     durations: PhaseDurations
     groups: tuple[IncidentGroupView, ...] = ()
@@ -61,7 +61,7 @@ class IncidentView(Value, frozen=True, kw_only=True):
     """The notes that users added, oldest first."""
 
 
-class NewNote(Value, frozen=True, kw_only=True):
+class NewIncidentNote(Value, frozen=True, kw_only=True):
     """The request to add a note to an incident."""
 
     text: str

@@ -8,28 +8,28 @@ from quorate.model.base import Value
 from quorate.model.resources.names import full_name
 
 
-class Named(Value, frozen=True, kw_only=True):
+class NamedObject(Value, frozen=True, kw_only=True):
     """Any cluster object, reduced to its name."""
 
     name: str
 
 
-class Member(Value, frozen=True, kw_only=True):
+class NamedResource(Value, frozen=True, kw_only=True):
     """A resource, reduced to its name and group."""
 
     name: str
     group: str
 
 
-class Names(Value, frozen=True, kw_only=True):
+class NameList(Value, frozen=True, kw_only=True):
     """A list response of the API, reduced to names for shell completion. Only one field is set."""
 
-    nodes: tuple[Named, ...] = ()
-    groups: tuple[Named, ...] = ()
-    resources: tuple[Member, ...] = ()
-    networks: tuple[Named, ...] = ()
-    devices: tuple[Named, ...] = ()
-    receivers: tuple[Named, ...] = ()
+    nodes: tuple[NamedObject, ...] = ()
+    groups: tuple[NamedObject, ...] = ()
+    resources: tuple[NamedResource, ...] = ()
+    networks: tuple[NamedObject, ...] = ()
+    devices: tuple[NamedObject, ...] = ()
+    receivers: tuple[NamedObject, ...] = ()
     types: tuple[str, ...] = ()
 
     def all(self) -> list[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
@@ -14,7 +14,7 @@ class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
     """The time from this heartbeat until the path counted as lost, in ms."""
 
 
-class PathView(Value, frozen=True, kw_only=True):
+class HeartbeatPathView(Value, frozen=True, kw_only=True):
     """Heartbeat statistics for one direction: what the node `hearer` receives from `sender` on `network`."""
 
     network: str
@@ -44,15 +44,15 @@ class PathView(Value, frozen=True, kw_only=True):
     """The last heartbeats that arrived on the path, if the path is lost."""
 
 
-class NodePaths(Value, frozen=True, kw_only=True):
+class NodeHeartbeatPaths(Value, frozen=True, kw_only=True):
     """One node's statistics of the heartbeats that it receives from each peer on each network."""
 
     node: int
-    paths: tuple[PathView, ...]
+    paths: tuple[HeartbeatPathView, ...]
 
 
-class PathMatrix(Value, frozen=True, kw_only=True):
+class HeartbeatPathMatrix(Value, frozen=True, kw_only=True):
     """Heartbeat statistics between all nodes that are up, sorted by network, receiver and sender."""
 
-    as_of: AsOf
-    paths: tuple[PathView, ...]
+    as_of: Freshness
+    paths: tuple[HeartbeatPathView, ...]

@@ -24,7 +24,7 @@ class ResumeRequest(Value, frozen=True, kw_only=True):
     failback: str = "policy"
 
 
-class ConfirmOffRequest(Value, frozen=True, kw_only=True):
+class ConfirmPowerOffRequest(Value, frozen=True, kw_only=True):
     """The request to confirm that a node is powered off.
 
     `name` repeats the name of the node, so that nobody confirms the wrong node.
@@ -33,7 +33,7 @@ class ConfirmOffRequest(Value, frozen=True, kw_only=True):
     name: str
 
 
-class RebuildRequest(Value, frozen=True, kw_only=True):
+class RebuildMemberRequest(Value, frozen=True, kw_only=True):
     """The request to rebuild a node's etcd member."""
 
     force: bool = False

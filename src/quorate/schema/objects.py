@@ -22,7 +22,7 @@ NodeState = Literal[
 DesiredState = Literal["online", "offline"]
 
 
-class AsOf(Value, frozen=True, kw_only=True):
+class Freshness(Value, frozen=True, kw_only=True):
     """How fresh a response is: the revision of the cluster database that it reflects, and its age.
 
     `age_s` is the time since the responding node last knew that its cache was up to date.
@@ -220,7 +220,7 @@ class CloneInstanceView(Value, frozen=True, kw_only=True):
     """Why no instance is working there, or why the instance should stop."""
 
 
-class CloneView(Value, frozen=True, kw_only=True):
+class ClonedGroupView(Value, frozen=True, kw_only=True):
     """The instances of a cloned group. `GET /v1/groups/GROUP@NODE` shows one of them as a group."""
 
     place: str
@@ -264,7 +264,7 @@ class GroupView(Value, frozen=True, kw_only=True):
     resources: tuple[ResourceView, ...] = ()
     replication: ReplicationView | None = None
     """The replicas of the replicated resource, if the group has one."""
-    copies: CloneView | None = None
+    instances: ClonedGroupView | None = None
     """The instances, if the group is cloned. Such a group has no owner, and is online as long as one instance is."""
     properties: dict[str, PropertyValue] = {}
     depends_on: str = ""
@@ -279,21 +279,21 @@ class GroupView(Value, frozen=True, kw_only=True):
         return tuple(str(one.properties.get(name, "")) for one, name in names if name)
 
 
-class GroupPlaces(Value, frozen=True, kw_only=True):
+class GroupPlacementOptions(Value, frozen=True, kw_only=True):
     """The nodes on which a group could run now."""
 
     group: str
-    could: tuple[str, ...] = ()
+    eligible: tuple[str, ...] = ()
     """The nodes that could take the group, best first. The current owner is not included."""
-    cannot: tuple[str, ...] = ()
+    ineligible: tuple[str, ...] = ()
     """The nodes that are up, but cannot take the group. `GET /v1/groups/NAME/explanation` says why."""
 
 
-class PlacesList(Value, frozen=True, kw_only=True):
+class PlacementOptionsList(Value, frozen=True, kw_only=True):
     """For all groups, the nodes on which they could run now."""
 
-    as_of: AsOf
-    groups: tuple[GroupPlaces, ...]
+    as_of: Freshness
+    groups: tuple[GroupPlacementOptions, ...]
 
 
 class StoreView(Value, frozen=True, kw_only=True):
@@ -377,7 +377,7 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     name: str
     address: str = ""
     """The virtual IP of the cluster itself. Empty if it has none."""
-    as_of: AsOf
+    as_of: Freshness
     profile: str
     coordinator: str
     epoch: int
@@ -416,14 +416,14 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
 class NodeList(Value, frozen=True, kw_only=True):
     """Lists all nodes."""
 
-    as_of: AsOf
+    as_of: Freshness
     nodes: tuple[NodeView, ...]
 
 
 class GroupList(Value, frozen=True, kw_only=True):
     """Lists groups, sorted by name."""
 
-    as_of: AsOf
+    as_of: Freshness
     groups: tuple[GroupView, ...]
     total: int = 0
     """The number of groups that match the request, including those that are not on this page."""
@@ -432,7 +432,7 @@ class GroupList(Value, frozen=True, kw_only=True):
 class ResourceList(Value, frozen=True, kw_only=True):
     """Lists resources, sorted by name."""
 
-    as_of: AsOf
+    as_of: Freshness
     resources: tuple[ResourceView, ...]
     total: int = 0
     """The number of resources that match the request, including those that are not on this page."""
@@ -441,14 +441,14 @@ class ResourceList(Value, frozen=True, kw_only=True):
 class NetworkList(Value, frozen=True, kw_only=True):
     """Lists all networks, sorted by name."""
 
-    as_of: AsOf
+    as_of: Freshness
     networks: tuple[NetworkView, ...]
 
 
 class InterfaceList(Value, frozen=True, kw_only=True):
     """Lists all network interfaces, sorted by network and node."""
 
-    as_of: AsOf
+    as_of: Freshness
     interfaces: tuple[InterfaceView, ...]
 
 
@@ -458,7 +458,7 @@ class WhoAmI(Value, frozen=True, kw_only=True):
     name: str
     role: str
     node: str
-    as_of: AsOf | None = None
+    as_of: Freshness | None = None
     """The state of the cluster database that the responding node has. Views of the same revision are identical."""
     outdated: Problem | None = None
     """Why all responses of this node are stale. None if the node can reach the cluster database."""

@@ -6,10 +6,10 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.schema.objects import AsOf, ReasonView
+from quorate.schema.objects import Freshness, ReasonView
 
 
-class StepView(Value, frozen=True, kw_only=True):
+class PredictedStepView(Value, frozen=True, kw_only=True):
     """One predicted step of a dry run: a placement decision, or the start or stop of resources.
 
     `what` is a decision (place, move, hold, stay), or an action on the resources on the node `target` (stop, start).
@@ -25,7 +25,7 @@ class StepView(Value, frozen=True, kw_only=True):
     resources: tuple[str, ...] = ()
     anyway: bool = False
     """True if this step would also happen without the previewed change."""
-    away_ms: int = 0
+    downtime_ms: int = 0
     """The estimated downtime of the group because of this step, or 0 if unknown.
 
     This is the time that its resources took to stop and to start last time. Only a step that moves a group, or that
@@ -34,7 +34,7 @@ class StepView(Value, frozen=True, kw_only=True):
     """What the clients of a replicated database would wait for, such as a replica that is far behind."""
 
 
-class UnservedView(Value, frozen=True, kw_only=True):
+class UnavailableGroupView(Value, frozen=True, kw_only=True):
     """A group that should be online, but would be offline after the simulated change or failure."""
 
     group: str
@@ -52,7 +52,7 @@ class Preview(Value, frozen=True, kw_only=True):
     A preview cannot predict that a resource fails to start.
     """
 
-    as_of: AsOf
+    as_of: Freshness
     of: str
     digest: str = ""
     """A digest of this preview.
@@ -60,9 +60,9 @@ class Preview(Value, frozen=True, kw_only=True):
     With `if_preview=DIGEST`, the change is made only if its preview is still the same."""
     has_changes: bool = True
     """False if the cluster is in the requested state already, so that the command would write nothing."""
-    steps: tuple[StepView, ...] = ()
-    unserved: tuple[UnservedView, ...] = ()
-    waiting: tuple[UnservedView, ...] = ()
+    steps: tuple[PredictedStepView, ...] = ()
+    unserved: tuple[UnavailableGroupView, ...] = ()
+    waiting: tuple[UnavailableGroupView, ...] = ()
     """The groups that are in their desired state, but wait to move to another node.
 
     A drain is not complete until these groups have moved.
@@ -85,7 +85,7 @@ class Preview(Value, frozen=True, kw_only=True):
     """The groups that would stay online, but whose commits would wait, because too few replicas are left."""
 
 
-class LossView(Value, frozen=True, kw_only=True):
+class FailureImpactView(Value, frozen=True, kw_only=True):
     """The predicted effects of the failure of one node, one site or the quorum resource."""
 
     lost: str
@@ -100,7 +100,7 @@ class LossView(Value, frozen=True, kw_only=True):
 
     The number is negative if the majority would be missing.
     """
-    moves: tuple[StepView, ...] = ()
+    moves: tuple[PredictedStepView, ...] = ()
     """One step for each group that the loss would move, put on hold, stop or start.
 
     Each step leads from the group's current state to its final state. Three kinds of step leave the group on its
@@ -109,7 +109,7 @@ class LossView(Value, frozen=True, kw_only=True):
     - *stop*: the group goes offline.
     - *start*: the group comes online.
     - *stay*: the group goes offline and then comes online again."""
-    unserved: tuple[UnservedView, ...] = ()
+    unserved: tuple[UnavailableGroupView, ...] = ()
     """The groups that would go offline because of the loss and stay offline.
 
     Groups that are offline already are not included.
@@ -122,5 +122,5 @@ class LossView(Value, frozen=True, kw_only=True):
 class Forecast(Value, frozen=True, kw_only=True):
     """Shows what would happen if any one node, any one site or the quorum resource were lost now."""
 
-    as_of: AsOf
-    losses: tuple[LossView, ...]
+    as_of: Freshness
+    losses: tuple[FailureImpactView, ...]

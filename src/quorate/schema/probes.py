@@ -5,10 +5,10 @@ from __future__ import annotations
 from quorate.model.base import Value
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.problems import Problem
-from quorate.schema.validation import LockTrial, ReservationTrial
+from quorate.schema.validation import LockTestResult, ReservationTestResult
 
 
-class Target(Value, frozen=True, kw_only=True):
+class ProbeTarget(Value, frozen=True, kw_only=True):
     """A machine to probe: its address on each shared network, and its ports."""
 
     host_name: str
@@ -27,7 +27,7 @@ class ProbePlan(Value, frozen=True, kw_only=True):
     """The index in `machines` of the machine that receives this plan."""
     secret: str
     """32 hexadecimal digits. Packets without this secret are ignored."""
-    machines: tuple[Target, ...]
+    machines: tuple[ProbeTarget, ...]
     disks: tuple[str, ...] = ()
     """The disks to reserve briefly as a test. No machine uses them."""
 
@@ -37,7 +37,7 @@ class ProbePlan(Value, frozen=True, kw_only=True):
         return any(machine.permit for machine in self.machines)
 
 
-class SentProbe(Value, frozen=True, kw_only=True):
+class NetworkProbeResult(Value, frozen=True, kw_only=True):
     """The results of the probe packets that one machine has sent to another over one network."""
 
     receiver: int
@@ -53,19 +53,19 @@ class SentProbe(Value, frozen=True, kw_only=True):
     blocked_ports: tuple[str, ...] = ()
 
 
-class SentProbes(Value, frozen=True, kw_only=True):
+class MachineProbeResults(Value, frozen=True, kw_only=True):
     """The results of one machine's validation tests: network probes, locks, disk reservations and DNS."""
 
-    probes: tuple[SentProbe, ...] = ()
-    locks: dict[str, LockTrial] = {}
+    probes: tuple[NetworkProbeResult, ...] = ()
+    locks: dict[str, LockTestResult] = {}
     """For each shared directory: what happened when this machine tried to take the first machine's lock."""
-    reservations: dict[str, ReservationTrial] = {}
+    reservations: dict[str, ReservationTestResult] = {}
     """For each disk of the plan: what happened when this machine tried to reserve it."""
     names: dict[str, tuple[str, ...]] = {}
     """The addresses to which a node of a running cluster resolves the host name of each machine."""
 
 
-class JoiningCheck(Value, frozen=True, kw_only=True):
+class JoinValidationRequest(Value, frozen=True, kw_only=True):
     """The request to validate machines before they join. They must be listening on the ports in `plan`."""
 
     plan: ProbePlan
@@ -73,10 +73,10 @@ class JoiningCheck(Value, frozen=True, kw_only=True):
     """The request with which each machine would join. No token is needed."""
 
 
-class JoiningResponse(Value, frozen=True, kw_only=True):
+class JoinValidationResponse(Value, frozen=True, kw_only=True):
     """Whether the cluster would accept the machines, and the probes that its nodes have sent to them."""
 
     refusals: dict[str, tuple[Problem, ...]]
     """For each machine: everything that would prevent it from joining."""
-    sent: dict[str, SentProbes]
+    sent: dict[str, MachineProbeResults]
     """For each node that responded: the packets that it has sent to the machines."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class PropertyView(Value, frozen=True, kw_only=True):
@@ -32,7 +32,7 @@ class PropertyView(Value, frozen=True, kw_only=True):
     choices: tuple[str, ...] = ()
     default: PropertyValue = None
     read_only: bool = False
-    words: str
+    description: str
 
 
 class ObjectProperties(Value, frozen=True, kw_only=True):
@@ -47,7 +47,7 @@ class ObjectProperties(Value, frozen=True, kw_only=True):
 class PropertyList(Value, frozen=True, kw_only=True):
     """Lists objects with all their properties."""
 
-    as_of: AsOf
+    as_of: Freshness
     objects: tuple[ObjectProperties, ...]
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 QuorumAfterLoss = Literal["kept", "lost"]
 
@@ -46,7 +46,7 @@ class VoterView(Value, frozen=True, kw_only=True):
 class QuorumView(Value, frozen=True, kw_only=True):
     """The quorum model, the voters, and the losses that the cluster can survive."""
 
-    as_of: AsOf
+    as_of: Freshness
     model: str
     type: int
     kind: str = ""
@@ -72,7 +72,7 @@ class QuorumView(Value, frozen=True, kw_only=True):
     """The same information about quorum as in the other fields, in plain sentences."""
 
 
-class LossResponse(Value, frozen=True, kw_only=True):
+class QuorumWhatIfResponse(Value, frozen=True, kw_only=True):
     """Whether the cluster would keep its quorum without certain voters (QU-15).
 
     `answer` is 0 if it would keep the quorum, and 1 if it would lose it.

@@ -8,7 +8,7 @@ from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import PropertyValue
 
 
-class TypeCode(Value, frozen=True, kw_only=True):
+class RegisterTypeRequest(Value, frozen=True, kw_only=True):
     """The request to register a resource type, with its Python source code."""
 
     code: str
@@ -28,7 +28,7 @@ class TypePropertyView(Value, frozen=True, kw_only=True):
     """The definition of one property of a resource type."""
 
     name: str
-    words: str
+    description: str
     kind: str = "string"
     """`string`, `strings`, `integer`, `number` or `boolean`."""
     required: bool

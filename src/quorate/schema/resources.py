@@ -7,7 +7,7 @@ from typing import Literal
 from quorate.model.base import Value
 from quorate.model.resources.job_runs import RunCause
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 
 class NewResource(Value, frozen=True, kw_only=True):
@@ -106,7 +106,7 @@ class CheckpointList(Value, frozen=True, kw_only=True):
     checkpoints: tuple[CheckpointView, ...]
 
 
-RunState = Literal["running", "succeeded", "failed", "interrupted"]
+JobRunState = Literal["running", "succeeded", "failed", "interrupted"]
 """*interrupted* means that the node was lost, or that the resource was stopped during the run."""
 
 
@@ -119,13 +119,13 @@ class JobRunView(Value, frozen=True, kw_only=True):
     began_at: str
     duration_s: float | None = None
     """None if the run has not finished."""
-    state: RunState
+    state: JobRunState
     result: str = ""
 
 
 class JobRunList(Value, frozen=True, kw_only=True):
     """The recent runs of a Scheduled Job, newest first."""
 
-    as_of: AsOf
+    as_of: Freshness
     resource: str
     runs: tuple[JobRunView, ...] = ()

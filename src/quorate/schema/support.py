@@ -31,7 +31,7 @@ class LogRequest(Value, frozen=True, kw_only=True):
     end: int
 
 
-class LogPart(Value, frozen=True, kw_only=True):
+class LogChunk(Value, frozen=True, kw_only=True):
     """A chunk of a log, starting at a line boundary. The cluster's secrets are masked as `***`."""
 
     start: int
@@ -64,7 +64,7 @@ class ResourceLog(Value, frozen=True, kw_only=True):
     """The most recent log lines of a resource, oldest first. The cluster's secrets are masked as `***`."""
 
     lines: tuple[LogLine, ...] = ()
-    silent: tuple[str, ...] = ()
+    unreachable: tuple[str, ...] = ()
     """The nodes whose lines are missing, because they are down or did not respond."""
     after: str = ""
     """A cursor: with this value for the parameter `after`, the next request gets only newer lines."""

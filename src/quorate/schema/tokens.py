@@ -6,7 +6,7 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-TOKEN_HOURS: Final = 24
+DEFAULT_TOKEN_LIFETIME_H: Final = 24
 TokenState = Literal["open", "used", "expired", "outdated", "revoked", "damaged"]
 
 
@@ -16,11 +16,11 @@ class TokenRequest(Value, frozen=True, kw_only=True):
     With `witness`, the token is for a witness host instead of a node.
     """
 
-    hours: int = TOKEN_HOURS
+    hours: int = DEFAULT_TOKEN_LIFETIME_H
     witness: bool = False
 
 
-class NewToken(Value, frozen=True, kw_only=True):
+class NewTokenResponse(Value, frozen=True, kw_only=True):
     """The response to `token create`. The cluster shows the token only once and does not store it."""
 
     token: str

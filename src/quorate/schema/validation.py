@@ -35,17 +35,17 @@ class MachineAddress(Value, frozen=True, kw_only=True):
     """The MAC address of another machine that also uses this IP address."""
 
 
-LockTrial = Literal["refused", "taken", "other_folder"]
+LockTestResult = Literal["refused", "taken", "other_folder"]
 """The result when a machine tries to take a lock that another machine holds: it is refused, as it must be, or it
 also gets the lock, or it sees a different directory."""
 
-ReservationTrial = Literal["held", "refused", "taken", "not_seen"]
+ReservationTestResult = Literal["held", "refused", "taken", "not_seen"]
 """What happens if a machine tries to reserve a disk. The first machine must hold the reservation, and all others must
 be refused. `taken`: another machine gets the reservation, too. `not_seen`: it does not see the reservation of the first
 machine."""
 
 
-class MachineFacts(Value, frozen=True, kw_only=True):
+class MachineInventory(Value, frozen=True, kw_only=True):
     """The software, addresses, clock and storage that a machine reports about itself."""
 
     host_name: str
@@ -81,7 +81,7 @@ class MachineFacts(Value, frozen=True, kw_only=True):
     """For each disk that should be the quorum storage: what uses it already. Empty: nothing that this machine sees."""
 
 
-class MeasuredPath(Value, frozen=True, kw_only=True):
+class NetworkMeasurement(Value, frozen=True, kw_only=True):
     """The measured packet loss and latency from one machine to another over one network."""
 
     sender: str
@@ -121,7 +121,7 @@ class ValidatedMachine(Value, frozen=True, kw_only=True):
     """The sum of the numbers in the table of docs/howto/validate.md. 0: the machine did not respond."""
     clock_ahead_s: float = 0.0
     """How many seconds the machine's clock is ahead of the clock of the machine that ran the validation."""
-    facts: MachineFacts | None = None
+    facts: MachineInventory | None = None
     """None if the machine did not respond."""
 
 
@@ -138,4 +138,4 @@ class ValidationReport(Value, frozen=True, kw_only=True):
     """True if all checks ran and none failed."""
     machines: tuple[ValidatedMachine, ...]
     checks: tuple[ValidationCheck, ...]
-    paths: tuple[MeasuredPath, ...] = ()
+    paths: tuple[NetworkMeasurement, ...] = ()

@@ -27,14 +27,14 @@ from quorate.output.incidents import incident_page as incident_text
 from quorate.output.render import plain_lines
 from quorate.runtime.routes import Route
 from quorate.schema.checks import CheckList
-from quorate.schema.dependencies import GroupDependencies, ImpactView
+from quorate.schema.dependencies import GroupDependencies, OfflineImpactView
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList, IncidentView
-from quorate.schema.networks import PathMatrix
-from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacesList, ResourceView, WhoAmI
-from quorate.schema.quorum import LossResponse, QuorumView
+from quorate.schema.networks import HeartbeatPathMatrix
+from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacementOptionsList, ResourceView, WhoAmI
+from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
 from quorate.web.budgets import ViewBudgets
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, view_or_none
@@ -221,7 +221,9 @@ class Console:
     async def _groups(self, request: Request, session: str) -> Response:
         summary, asked = await self._renderer.summary(session), request.query_params
         places = (
-            await self._views.read(session, summary.me, "/v1/places", PlacesList) if has_node_columns(summary) else None
+            await self._views.read(session, summary.me, "/v1/places", PlacementOptionsList)
+            if has_node_columns(summary)
+            else None
         )
         content = group_rows(summary, places, asked.get("q", ""), asked.get("show", ""), asked.get(AFTER, ""))
         links = page_links("/groups", asked.multi_items(), content.last)
@@ -250,7 +252,7 @@ class Console:
             self._renderer.summary(session),
             self._daemon.read(session, path, ResourceView),
             self._daemon.read(session, f"{path}/explanation", ResourceExplanation),
-            self._daemon.read(session, f"{path}/impact", ImpactView),
+            self._daemon.read(session, f"{path}/impact", OfflineImpactView),
             self._daemon.history(session, limit="6", object=name),
         )
         log = await log_tail(self._daemon, session, summary, failed_resource((resource,)))
@@ -332,7 +334,7 @@ class Console:
 
     async def _networks(self, request: Request, session: str) -> Response:
         summary, paths = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, "/v1/paths", PathMatrix)
+            self._renderer.summary(session), self._daemon.read(session, "/v1/paths", HeartbeatPathMatrix)
         )
         content = networks_page(summary, paths, request.query_params)
         return self._renderer.show("networks.html", session, summary, "networks", content=content)
@@ -343,7 +345,7 @@ class Console:
             self._renderer.summary(session), self._daemon.read(session, "/v1/quorum", QuorumView)
         )
         asked = (
-            await self._daemon.read(session, "/v1/quorum/would-hold", LossResponse, without=",".join(without))
+            await self._daemon.read(session, "/v1/quorum/would-hold", QuorumWhatIfResponse, without=",".join(without))
             if without
             else None
         )

@@ -16,14 +16,14 @@ from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Problem, error
 from quorate.runtime.http_clients import HttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
-from quorate.schema.alerts import AlertTest
-from quorate.schema.can_run import CanRunResponse, preflight_request
+from quorate.schema.alerts import AlertTestResult
+from quorate.schema.can_run import ResourcePreflightResponse, preflight_request
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import StoreChange
 from quorate.schema.history import PastChanges
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.resources import NewResource
-from quorate.schema.tokens import NewToken, TokenRequest
+from quorate.schema.tokens import NewTokenResponse, TokenRequest
 from quorate.schema.users import SignInRequest, SignInResponse
 
 TIMEOUT_S: Final = 20.0
@@ -81,20 +81,20 @@ class DaemonClient:
         response = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
         return decode(response, ChangeResponse, "answer")
 
-    async def can_run(self, session: str, resource: NewResource) -> CanRunResponse:
+    async def can_run(self, session: str, resource: NewResource) -> ResourcePreflightResponse:
         """Run the preflight check for a new resource on its possible owners. Raises RequestFailed."""
         response = await self._send(session, "POST", "/v1/can-run", body=encode(preflight_request(resource)))
-        return decode(response, CanRunResponse, "answer")
+        return decode(response, ResourcePreflightResponse, "answer")
 
-    async def send_test(self, session: str, receiver: str) -> AlertTest:
+    async def send_test(self, session: str, receiver: str) -> AlertTestResult:
         """Send a test message from this node to an alert receiver. Raises RequestFailed."""
         response = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
-        return decode(response, AlertTest, "answer")
+        return decode(response, AlertTestResult, "answer")
 
-    async def create_token(self, session: str) -> NewToken:
+    async def create_token(self, session: str) -> NewTokenResponse:
         """Create a join token for one machine. Raises RequestFailed."""
         response = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
-        return decode(response, NewToken, "answer")
+        return decode(response, NewTokenResponse, "answer")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
         """Yield None once connected, then each store change. Raises RequestFailed."""

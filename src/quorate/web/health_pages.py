@@ -16,7 +16,7 @@ from quorate.schema.alerts import AlertList, AlertReceiverList
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import DrillList
-from quorate.schema.fencing import FenceTest
+from quorate.schema.fencing import FenceTestResult
 from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed, view_or_none
 from quorate.web.pages.alerts import alerts_page
@@ -85,7 +85,7 @@ class HealthPages:
         device = (await read_form(request)).get("device", "")
 
         async def run_test() -> tuple[Problem, ...]:
-            found = await self._daemon.read(session, f"/v1/fence/{quote(device, safe='')}/test", FenceTest)
+            found = await self._daemon.read(session, f"/v1/fence/{quote(device, safe='')}/test", FenceTestResult)
             failed = (f"{one.node}: {one.found}".removeprefix(": ") for one in found.checks if not one.succeeded)
             problem = error("device_test_failed", node=found.answered_by, device=device, why="; ".join(failed))
             return () if found.succeeded else (problem,)

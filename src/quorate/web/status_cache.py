@@ -100,7 +100,7 @@ def _with_groups(status: ClusterStatus, fresh: Iterable[GroupView]) -> ClusterSt
     owned: dict[str, list[str]] = {}
     for group in groups:
         owned.setdefault(group.owner, []).append(group.name)
-        for instance in group.copies.nodes if group.copies is not None else ():
+        for instance in group.instances.nodes if group.instances is not None else ():
             owned.setdefault(instance.node, []).extend(
                 [f"{group.name}@{instance.node}"] if instance.state != "offline" else []
             )

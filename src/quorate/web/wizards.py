@@ -24,8 +24,8 @@ from quorate.output.service_templates import (
     service_resources,
     validate_answers,
 )
-from quorate.schema.can_run import CanRunResponse
-from quorate.schema.changes import SeveralChanges
+from quorate.schema.can_run import ResourcePreflightResponse
+from quorate.schema.changes import BatchRequest
 from quorate.schema.objects import LeaseChoice
 from quorate.schema.previews import Preview
 from quorate.schema.resource_types import TypeList
@@ -156,7 +156,7 @@ class Wizards:
         A resource has no findings if its settings are incomplete, or if the user may not create it.
         """
 
-        async def check(resource: NewResource) -> CanRunResponse | None:
+        async def check(resource: NewResource) -> ResourcePreflightResponse | None:
             try:
                 return await self._daemon.can_run(session, resource)
             except RequestFailed:
@@ -165,7 +165,7 @@ class Wizards:
         return findings_of(filter(None, await asyncio.gather(*map(check, resources))))
 
     async def _check(self, session: str, answers: Mapping[str, str]) -> tuple[tuple[Problem, ...], Preview | None]:
-        body = SeveralChanges(changes=service_creation_requests(answers, service_resources(answers)))
+        body = BatchRequest(changes=service_creation_requests(answers, service_resources(answers)))
         try:
             answer = await self._daemon.change(session, "POST", "/v1/changes", body, preview="true")
         except RequestFailed as refused:
@@ -200,7 +200,7 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
         back=f"/groups/{quote(name)}",
         command=equivalent_command(answers),
         section="groups",
-        body=SeveralChanges(
+        body=BatchRequest(
             changes=service_creation_requests(answers, service_resources(answers)), title=f"Create {name}"
         ),
         kept={**_hidden_fields(answers, {"start", "lease_ms"}), "step": str(len(STEPS))},

@@ -21,7 +21,7 @@ from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.problems import Problem, Refused
 from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
-from quorate.schema.fencing import FenceChange, NewFenceDevice
+from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 
 SAVED = read_keyring_text(f"{PASSPHRASE_KEY_NAME} {'a1' * 32}\n")
 PDU = NewFenceDevice(name="PDU", agent="fence_twin", plugs={"node3": "7"}, secrets={"pin": "hush"})
@@ -32,7 +32,7 @@ async def create(world: NodeInMemory) -> None:
 
 
 async def set_pin(world: NodeInMemory, pin: str | None) -> ChangeResult:
-    return await run(world, lambda v, o: change_device(v, "pdu", FenceChange(secrets={"pin": pin}), o))
+    return await run(world, lambda v, o: change_device(v, "pdu", FenceDeviceChange(secrets={"pin": pin}), o))
 
 
 def pdu(world: NodeInMemory) -> FenceDevice:
@@ -134,7 +134,7 @@ async def test_restore_deletes_the_secret_of_a_fence_device_if_it_changes_the_ad
     """Otherwise the present password would be sent to an address from the backup."""
     await create(world)
     archive, sealed = await saved(world), await saved(world, SAVED)
-    await run(world, lambda v, o: change_device(v, "pdu", FenceChange(parameters={"ip": "192.0.2.7"}), o))
+    await run(world, lambda v, o: change_device(v, "pdu", FenceDeviceChange(parameters={"ip": "192.0.2.7"}), o))
     preview = await restore(world, RestoreRequest(archive=archive, force=True, preview=True), "ann", "")
     (reported,) = [problem for problem in preview.problems if "secret" in problem.code]
     assert reported.remedy == "set the value again: quorate fence set PDU --secret-file pin=FILE"
@@ -175,7 +175,7 @@ async def test_preview_of_a_restore_does_not_tell_if_a_secret_is_the_stored_one(
 
 async def test_restore_deletes_the_password_of_a_receiver_if_it_changes_the_server(world: NodeInMemory) -> None:
     mail = NewAlertReceiver(
-        name="ops", way="mail", target="ops@example.org", server="a.test:587", user="ann", secrets={"password": "hush"}
+        name="ops", mode="mail", target="ops@example.org", server="a.test:587", user="ann", secrets={"password": "hush"}
     )
     await run(world, lambda v, o: create_receiver(v, mail, o))
     archive = await saved(world)

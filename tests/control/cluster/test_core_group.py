@@ -25,7 +25,7 @@ from quorate.model.resources.workload import (
 )
 from quorate.model.security.shared_keys import KeyRotation
 from quorate.node.keys.certificate_signer import issue_cluster_certificate
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.cluster import CustomCertificate
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.nodes import EvictRequest
@@ -36,7 +36,7 @@ def set_cluster(**values: str) -> Command:
 
 
 def rename(name: str) -> Command:
-    return lambda view, change_context: rename_cluster(view, NewName(name=name), change_context)
+    return lambda view, change_context: rename_cluster(view, RenameRequest(name=name), change_context)
 
 
 def shown_address(world: NodeInMemory) -> object:

@@ -19,7 +19,7 @@ from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.cluster.topology import AdapterStatus, NodeAdaptersStatus
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 
 
 @pytest.fixture
@@ -54,7 +54,7 @@ def setting(name: str, **properties: PropertyValue) -> Command:
 
 
 def renaming(name: str, to: str) -> Command:
-    return lambda v, o: networks.rename_network(v, name, NewName(name=to), o)
+    return lambda v, o: networks.rename_network(v, name, RenameRequest(name=to), o)
 
 
 async def address_on(world: NodeInMemory, address: str, **more: PropertyValue) -> None:

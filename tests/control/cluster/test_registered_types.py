@@ -37,7 +37,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask, write_type_files
 from quorate.resources.loading.custom_types import TypeLoadError, load_manifest_from_source, types_directory
-from quorate.schema.resource_types import TypeCode
+from quorate.schema.resource_types import RegisterTypeRequest
 
 CODE = """
 from quorate.model.base import replace
@@ -51,7 +51,7 @@ TIMEOUT_S = 60.0
 
 
 def register(code: str, name: str = "own") -> Command:
-    return lambda view, change_context: register_type(view, name, TypeCode(code=code), change_context)
+    return lambda view, change_context: register_type(view, name, RegisterTypeRequest(code=code), change_context)
 
 
 def unregister(name: str = "own") -> Command:

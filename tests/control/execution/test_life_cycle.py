@@ -25,7 +25,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
 from quorate.model.resources.workload import ResourceState, group_state
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import CopyRequest, MoveResourceRequest, NewCheckpoint, NewResource, ResourceChange
@@ -88,22 +88,24 @@ def test_state_of_a_group_follows_from_the_states_of_its_resources(states: list[
 async def test_renamed_group_keeps_its_id_and_an_event_reports_the_new_name(world: NodeInMemory) -> None:
     own = world.group_id("web")
     before = len(world.recent_events(1000))
-    await run(world, lambda v, o: groups.rename_group(v, "WEB", NewName(name="shop"), o))
+    await run(world, lambda v, o: groups.rename_group(v, "WEB", RenameRequest(name="shop"), o))
     assert world.group_id("shop") == own
     assert ("group_renamed", "shop") in events_since(world, before)
     await make_group(world)  # the old name is free
     for taken in ("MAIL", "Web"):
-        assert await refused(world, lambda v, o, t=taken: groups.rename_group(v, "shop", NewName(name=t), o)) == [  # type: ignore[misc]
+        assert await refused(world, lambda v, o, t=taken: groups.rename_group(v, "shop", RenameRequest(name=t), o)) == [  # type: ignore[misc]
             "name_in_use"
         ]
-    await run(world, lambda v, o: groups.rename_group(v, "shop", NewName(name="Shop"), o))  # only the case changes
+    await run(
+        world, lambda v, o: groups.rename_group(v, "shop", RenameRequest(name="Shop"), o)
+    )  # only the case changes
     assert show_group(world, "shop").name == "Shop"
 
 
 async def test_readers_find_the_replicas_of_a_renamed_group(world: NodeInMemory) -> None:
     readers = NewGroup(name="readers", properties={"reads_from": "WEB"})
     await run(world, lambda v, o: groups.create_group(v, readers, o))
-    await run(world, lambda v, o: groups.rename_group(v, "web", NewName(name="shop"), o))
+    await run(world, lambda v, o: groups.rename_group(v, "web", RenameRequest(name="shop"), o))
     assert show_group(world, "readers").properties["reads_from"] == "shop"
 
 
@@ -111,14 +113,14 @@ async def test_readers_find_the_replicas_of_a_renamed_group(world: NodeInMemory)
 async def test_renamed_resource_keeps_its_id_and_its_place_in_dependency_expressions(world: NodeInMemory) -> None:
     own = show_resource(world, "y").id
     before = len(world.recent_events(1000))
-    await run(world, lambda v, o: resources.rename_resource(v, "y", NewName(name="disk"), o))
+    await run(world, lambda v, o: resources.rename_resource(v, "y", RenameRequest(name="disk"), o))
     assert show_resource(world, "disk").id == own
     assert show_resource(world, "x").depends_on == "[disk]"
     assert ("resource_renamed", "disk") in events_since(world, before)
-    assert await refused(world, lambda v, o: resources.rename_resource(v, "disk", NewName(name="A"), o)) == [
+    assert await refused(world, lambda v, o: resources.rename_resource(v, "disk", RenameRequest(name="A"), o)) == [
         "name_in_use"
     ]
-    faults = await refused(world, lambda v, o: resources.rename_resource(v, "dusk", NewName(name="-"), o))
+    faults = await refused(world, lambda v, o: resources.rename_resource(v, "dusk", RenameRequest(name="-"), o))
     assert faults == ["name_unknown", "name_form"]
 
 

@@ -14,7 +14,7 @@ from quorate.control.nodes.pause_drain_stop import rename_node
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.changes import NewName
+from quorate.schema.changes import RenameRequest
 from quorate.schema.resources import ResourceChange
 
 
@@ -73,6 +73,6 @@ async def test_backup_with_an_impossible_durability_is_noticed(world: NodeInMemo
 
 async def test_node_that_is_renamed_keeps_its_place_in_the_properties(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start(never_primary_nodes=["Node3"], asynchronous_nodes=["node2"])
-    await run(world, lambda view, context: rename_node(view, "node3", NewName(name="far"), context))
+    await run(world, lambda view, context: rename_node(view, "node3", RenameRequest(name="far"), context))
     assert (database.spec.never_primary_nodes, database.spec.asynchronous_nodes) == (("far",), ("node2",))
     assert durability_policy_of(world.view, database.spec).never_primary == {3}

@@ -16,7 +16,7 @@ from quorate.control.groups import move as moving
 from quorate.control.queries.status import cluster_status
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
-from quorate.schema.group_sets import ALL_GROUPS, GroupDependencyRequest, GroupSetRequest
+from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
 
 
@@ -103,7 +103,7 @@ async def test_group_set_can_be_changed_and_deleted_only_if_no_group_depends_on_
     await make_set(world, "databases", groups=("DB",), startup_setting=2, startup_count=0, startup_delay_s=5)
     (shown,) = group_sets.list_group_sets(world).sets
     assert (shown.groups, shown.needed, shown.ready) == (("db",), 1, False)
-    request = GroupSetRequest(startup_count=ALL_GROUPS, is_global=True, description="first of all")
+    request = GroupSetRequest(startup_count=STARTUP_COUNT_ALL, is_global=True, description="first of all")
     await run(world, lambda v, o: group_sets.change_group_set(v, "databases", request, o))
     (shown,) = group_sets.list_group_sets(world).sets
     assert (shown.startup_count, shown.is_global, shown.groups, shown.startup_delay_s) == (None, True, ("db",), 5)

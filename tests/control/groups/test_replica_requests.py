@@ -20,14 +20,14 @@ from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.resources.replication import ReplicaRequest
-from quorate.schema.groups import ReplicaChoice
+from quorate.schema.groups import ReplicaActionRequest
 
 DOWN = (keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a"))
 
 
 def request(node: str, group: str = "db", *, rebuilds: bool = False) -> Command:
     command = rebuild_replica if rebuilds else restart_replica
-    return lambda view, context: command(view, group, ReplicaChoice(node=node), context)
+    return lambda view, context: command(view, group, ReplicaActionRequest(node=node), context)
 
 
 @pytest.mark.parametrize("rebuilds", [False, True])

@@ -23,7 +23,7 @@ from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
-from quorate.schema.nodes import ConfirmOffRequest, EvictRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest, EvictRequest
 from quorate.schema.resources import NewResource
 
 
@@ -56,7 +56,7 @@ def add(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeR
 
 def off(heard: frozenset[int] = frozenset()) -> Command:
     return lambda view, change_context: confirm_node_off(
-        view, "node3", ConfirmOffRequest(name="node3"), heard, change_context
+        view, "node3", ConfirmPowerOffRequest(name="node3"), heard, change_context
     )
 
 

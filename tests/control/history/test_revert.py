@@ -37,8 +37,8 @@ from quorate.model.history.changes import (
 )
 from quorate.model.problems import Refused
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
-from quorate.schema.changes import NewName, PropertyChange
-from quorate.schema.fencing import FenceChange, NewFenceDevice
+from quorate.schema.changes import PropertyChange, RenameRequest
+from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.quorum import QuorumRequest
@@ -182,10 +182,10 @@ async def test_revert_restores_names_and_properties_of_the_cluster_and_its_netwo
     spec = NetworkSpec(id="n1", name="a", prefixes=("127.0.1.0/24",))
     await world.put((keys.SPEC_NETWORK + "n1", spec))
     first = world.view.position.revision
-    await run(world, lambda v, o: cluster.rename_cluster(v, NewName(name="beta"), o))
+    await run(world, lambda v, o: cluster.rename_cluster(v, RenameRequest(name="beta"), o))
     request = PropertyChange(properties={"quarantine_threshold": 5})
     await run(world, lambda v, o: cluster.change_cluster(v, request, o))
-    await run(world, lambda v, o: networks.rename_network(v, "a", NewName(name="lan"), o))
+    await run(world, lambda v, o: networks.rename_network(v, "a", RenameRequest(name="lan"), o))
     metric = PropertyChange(properties={"metric": 7})
     await run(world, lambda v, o: networks.change_network(v, "lan", metric, o))
     shown = await diff_revisions(world, str(first), "", "")
@@ -253,7 +253,7 @@ async def test_revert_restores_parameters_of_fence_devices_but_not_secrets(world
     new = NewFenceDevice(name="pdu", agent="fence_apc", plugs={"node1": "1"}, parameters={"ip": "10.0.0.1"})
     await run(world, lambda v, o: fencing.create_device(v, new, True, o))
     device = world.view.fence_devices["pdu"].record
-    edit = FenceChange(parameters={"ip": None, "ssh": "1"}, secrets={"passwd": "hush"})
+    edit = FenceDeviceChange(parameters={"ip": None, "ssh": "1"}, secrets={"passwd": "hush"})
     await run(world, lambda v, o: fencing.change_device(v, "pdu", edit, o))
     await revert(world, await newest(world))
     assert world.view.fence_devices["pdu"].record == device
@@ -318,7 +318,7 @@ def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
 
 
 async def test_revert_restores_a_changed_or_deleted_receiver_of_alerts(world: NodeInMemory) -> None:
-    new = NewAlertReceiver(name="ops", way="mail", target="ops@example.org", severity="error")
+    new = NewAlertReceiver(name="ops", mode="mail", target="ops@example.org", severity="error")
     await run(world, lambda v, o: alerts.create_receiver(v, new, o))
     receiver = world.view.alert_receivers["ops"].record
     await run(world, lambda v, o: alerts.change_receiver(v, "ops", AlertReceiverChange(target="a@example.org"), o))
@@ -340,8 +340,8 @@ async def test_revert_restores_names_the_group_of_a_resource_and_a_fence_device(
     )
     before, device = specs(world), world.view.fence_devices["pdu"].record
     commands: tuple[Command, ...] = (
-        lambda v, o: groups.rename_group(v, "web", NewName(name="shop"), o),
-        lambda v, o: resources.rename_resource(v, "site", NewName(name="page"), o),
+        lambda v, o: groups.rename_group(v, "web", RenameRequest(name="shop"), o),
+        lambda v, o: resources.rename_resource(v, "site", RenameRequest(name="page"), o),
         lambda v, o: move_to_group(v, "site", MoveResourceRequest(group="other"), o),
         lambda v, o: fencing.delete_device(v, "pdu", o),
     )

@@ -21,14 +21,14 @@ from quorate.model.base import decode
 from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation, SuspicionRecord
 from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.records import Put
-from quorate.schema.nodes import ConfirmOffRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest
 
 SUSPICION = SuspicionRecord(id="1.a.1", author=1, epoch=1)
 
 
 def off(name: str = "node3", again: str = "node3", heard: frozenset[int] = frozenset()) -> Command:
     return lambda view, change_context: confirm_node_off(
-        view, name, ConfirmOffRequest(name=again), heard, change_context
+        view, name, ConfirmPowerOffRequest(name=again), heard, change_context
     )
 
 

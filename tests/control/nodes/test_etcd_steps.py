@@ -17,7 +17,7 @@ from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.quorum.etcd_versions import EtcdReport
 from quorate.model.quorum.store_member import EtcdMemberStatus
-from quorate.schema.nodes import RebuildRequest
+from quorate.schema.nodes import RebuildMemberRequest
 
 OLD = EtcdReport(installed="3.5.16", running="3.5.16", data="3.5")
 
@@ -46,7 +46,7 @@ async def test_status_names_an_unsafe_version_before_a_restart_and_no_command_st
     for attempt in (
         run(world, lambda view, at: upgrade_node(view, "node2", at)),
         run(world, lambda view, at: restart_node(view, "node2", at)),
-        run(world, lambda view, at: rebuild_etcd_member(view, "node2", RebuildRequest(force=True), at)),
+        run(world, lambda view, at: rebuild_etcd_member(view, "node2", RebuildMemberRequest(force=True), at)),
     ):
         assert [one.code for one in await problems_of(world, attempt)] == ["etcd_step_refused"]
     request = EnrolmentRequest(secret="", name="n4", networks={}, certificate_request="", version="1", etcd="3.4.23")

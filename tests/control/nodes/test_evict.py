@@ -25,7 +25,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import EvictedNode
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE
 from quorate.model.problems import Refused
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.cluster import DestroyRequest
 from quorate.schema.nodes import EvictRequest, ResumeRequest
 from quorate.schema.tokens import TokenRequest
@@ -174,7 +174,7 @@ async def test_cluster_property_that_is_unknown_or_out_of_range_is_refused(world
 
 async def test_old_name_of_a_renamed_node_can_be_given_to_another_node(world: NodeInMemory) -> None:
     def rename(name: str, new_name: str) -> Command:
-        return lambda v, o: nodes.rename_node(v, name, NewName(name=new_name), o)
+        return lambda v, o: nodes.rename_node(v, name, RenameRequest(name=new_name), o)
 
     assert await refused(world, rename("node3", "NODE2")) == {"name_in_use"}
     assert await refused(world, rename("node9", "a b")) == {"name_unknown", "name_form"}
@@ -192,8 +192,8 @@ async def test_old_name_of_a_renamed_node_can_be_given_to_another_node(world: No
 
 async def test_two_simultaneous_commands_cannot_give_the_same_name_to_two_nodes(world: NodeInMemory) -> None:
     """The key of the name in the database decides, not the replica: only one of the commands gets the name."""
-    change = nodes.rename_node(world.view, "node3", NewName(name="annex"), new_change_context(world, "ann", ""))
-    await run(world, lambda v, o: nodes.rename_node(v, "node2", NewName(name="Annex"), o))
+    change = nodes.rename_node(world.view, "node3", RenameRequest(name="annex"), new_change_context(world, "ann", ""))
+    await run(world, lambda v, o: nodes.rename_node(v, "node2", RenameRequest(name="Annex"), o))
     assert not (await world.store.commit(change.guards, change.writes)).succeeded
 
 

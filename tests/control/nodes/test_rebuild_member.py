@@ -19,7 +19,7 @@ from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
 from quorate.model.quorum.store_member import EtcdMemberStatus, NearlyFullDisk
-from quorate.schema.nodes import RebuildRequest
+from quorate.schema.nodes import RebuildMemberRequest
 
 
 async def report_member(world: NodeInMemory, node: int, **fields: object) -> None:
@@ -28,7 +28,7 @@ async def report_member(world: NodeInMemory, node: int, **fields: object) -> Non
 
 
 async def ask(world: NodeInMemory, name: str = "node3", *, force: bool = False) -> None:
-    request = RebuildRequest(force=force)
+    request = RebuildMemberRequest(force=force)
     await run(world, lambda v, o: rebuild_etcd_member(v, name, request, o))
 
 

@@ -16,10 +16,10 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.can_run import CanRunRequest
+from quorate.schema.can_run import ResourcePreflightRequest
 from quorate.schema.resources import NewResource
 
-PROGRAM = CanRunRequest(type="generic_application", properties={"command_line": "/opt/shop", "user": "root"})
+PROGRAM = ResourcePreflightRequest(type="generic_application", properties={"command_line": "/opt/shop", "user": "root"})
 HAS = PreflightResult(checks=(NodeCheck(code="program_installed", words="/opt/shop is installed", passed=True),))
 LACKS = PreflightResult(checks=(NodeCheck(code="program_installed", words="/opt/shop is installed", passed=False),))
 BROKEN = PreflightResult(
@@ -63,7 +63,7 @@ async def test_sentence_says_on_which_nodes_something_is_missing(
     question, _ = build_preflight_request(world, PROGRAM)
     shown = merge_preflight_results(world, PROGRAM, question, dict(enumerate(answers, 1)))
     assert [check.what for check in shown.checks] == said
-    assert shown.silent == tuple(f"node{node}" for node, answer in enumerate(answers, 1) if answer is None)
+    assert shown.unreachable == tuple(f"node{node}" for node, answer in enumerate(answers, 1) if answer is None)
 
 
 @pytest.mark.parametrize(
@@ -84,14 +84,16 @@ async def test_check_that_fails_on_all_nodes_is_said_with_not(world: NodeInMemor
 async def test_only_possible_owners_that_are_up_are_asked_and_never_get_secrets(world: NodeInMemory) -> None:
     await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     secret: dict[str, PropertyValue] = {**PROGRAM.properties, "secret_environment": ["PASSWORD=x"]}
-    question, asked = build_preflight_request(world, CanRunRequest(type=PROGRAM.type, properties=secret))
+    question, asked = build_preflight_request(world, ResourcePreflightRequest(type=PROGRAM.type, properties=secret))
     assert [node.name for node in asked] == ["node1", "node3"]
     assert "secret_environment" not in question.properties
     assert question.properties["working_folder"] == "/", "the type gets its defaults"
-    chosen = CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("node2", "node3"))
+    chosen = ResourcePreflightRequest(type=PROGRAM.type, properties=secret, possible_owners=("node2", "node3"))
     assert [node.name for node in build_preflight_request(world, chosen)[1]] == ["node3"]
     with pytest.raises(Refused, match="no node"):
-        build_preflight_request(world, CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("nobody",)))
+        build_preflight_request(
+            world, ResourcePreflightRequest(type=PROGRAM.type, properties=secret, possible_owners=("nobody",))
+        )
 
 
 @pytest.mark.parametrize(
@@ -115,7 +117,7 @@ async def test_address_that_the_cluster_uses_itself_is_taken_even_if_it_is_offli
     await run(world, lambda view, context: create_resource(view, taken, context))
     free = NodeCheck(code="address_free", words="it is free", passed=True, property="address", is_shared=True)
     link = NodeCheck(code="interface_exists", words="a link exists", passed=True, property="address")
-    request = CanRunRequest(type="IP Address", properties={"Address": address, "prefix_length": 24})
+    request = ResourcePreflightRequest(type="IP Address", properties={"Address": address, "prefix_length": 24})
     question, _ = build_preflight_request(world, request)
     shown = merge_preflight_results(world, request, question, {1: PreflightResult(checks=(link, free))})
     assert [(check.passed, check.what) for check in shown.checks] == [

@@ -57,7 +57,7 @@ from quorate.node.service.decisions.group_owner import LocalGroupManager
 from quorate.node.service.decisions.outputs import ReplicaCommand
 from quorate.node.service.decisions.replicas import POSITION_REPORT_INTERVAL_S, ReplicaManager
 from quorate.runtime.overriding import override
-from quorate.schema.nodes import ConfirmOffRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest
 
 
 class ReplicatedCluster(SmallCluster):
@@ -202,7 +202,7 @@ class ReplicatedCluster(SmallCluster):
 
     def confirm_off(self, node: str) -> None:
         """Let a person confirm that a node is off."""
-        request = ConfirmOffRequest(name=node)
+        request = ConfirmPowerOffRequest(name=node)
         change = confirm_node_off(self.view, node, request, frozenset(), self._change_context(""))
         self.commit(change.guards, change.writes)
 

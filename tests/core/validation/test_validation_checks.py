@@ -12,7 +12,7 @@ from quorate.core.validation.report import build_report
 from quorate.core.validation.storage import unused_disks
 from quorate.model.base import replace
 from quorate.model.problems import error, warning
-from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath, ValidationReport
+from quorate.schema.validation import MachineAddress, MachineInventory, NetworkMeasurement, ValidationReport
 
 NAMES = ("n1", "n2", "n3")
 NETWORKS = ("10.1.0.0/24", "10.2.0.0/24")
@@ -23,7 +23,7 @@ def address(network: str, number: int) -> MachineAddress:
 
 
 MACHINES = {
-    name: MachineFacts(
+    name: MachineInventory(
         host_name=name,
         quorate="0.1.0",
         etcd="3.4.23",
@@ -36,7 +36,7 @@ MACHINES = {
     for number, name in enumerate(NAMES, start=1)
 }
 PATHS = {
-    (sender, receiver, network): MeasuredPath(
+    (sender, receiver, network): NetworkMeasurement(
         sender=sender, receiver=receiver, network=network, sent=50, received=50, round_trip_us=300, shortest_us=200
     )
     for network in NETWORKS

@@ -52,9 +52,9 @@ from quorate.node.service.support_data import SupportDataCollector
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.worker import Worker, WorkerName
 from quorate.schema.events import Event
-from quorate.schema.probes import ProbePlan, SentProbes
+from quorate.schema.probes import MachineProbeResults, ProbePlan
 from quorate.schema.support import MachineDescription
-from quorate.schema.validation import MachineFacts
+from quorate.schema.validation import MachineInventory
 from quorate.telemetry import Measurements
 from quorate.wire.host_channel import ControlAnswer, Json
 
@@ -80,7 +80,7 @@ class NodeInMemory:
     control_answers: list[ControlAnswer] = field(default_factory=list)
     """What the resources of this node answer to the next operations of their types."""
     controlled: list[tuple[str, str, Json]] = field(default_factory=list)
-    statuses: MachineFacts = field(default_factory=lambda: MachineFacts(host_name=""))
+    statuses: MachineInventory = field(default_factory=lambda: MachineInventory(host_name=""))
     path_states: tuple[PathState, ...] = ()
     last_report: Report | None = None
     noted: list[tuple[str, str, dict[str, object]]] = field(default_factory=list)
@@ -146,11 +146,11 @@ class NodeInMemory:
         self.controlled.append((resource, verb, body))
         return self.control_answers.pop(0) if self.control_answers else ControlAnswer(0, problem="it is not open here")
 
-    async def machine_facts(self, wait_s: float) -> MachineFacts:
+    async def machine_facts(self, wait_s: float) -> MachineInventory:
         return replace(self.statuses, host_name=f"node{self.node}", cluster="alpha", wall_time_s=self.now_s)
 
-    async def send_probes(self, plan: ProbePlan) -> SentProbes:
-        return SentProbes(names={target.host_name: ("10.0.0.9",) for target in plan.machines})
+    async def send_probes(self, plan: ProbePlan) -> MachineProbeResults:
+        return MachineProbeResults(names={target.host_name: ("10.0.0.9",) for target in plan.machines})
 
     @property
     def changes(self) -> EventBus:

@@ -82,8 +82,8 @@ async def test_node_causes_its_failure_only_once_and_a_stopped_drill_is_undone(w
     own = list_drills(world).drills[0].id
     await run(world, lambda v, c: stop_drill(v, own, c))
     assert await step(world, task) == "interrupted"
-    assert list_drills(world).drills[0].sentence == "the drill was interrupted: somebody stopped it"
+    assert list_drills(world).drills[0].summary == "the drill was interrupted: somebody stopped it"
     await run(world, lambda v, c: start_drill(v, NewDrill(kind="isolate", target="node1"), c))
     await world.report_states("web", {"site": "failed"})
     assert await step(world, task) == "refused"
-    assert "web" in list_drills(world).drills[0].sentence
+    assert "web" in list_drills(world).drills[0].summary

@@ -34,7 +34,7 @@ URL = "https://example.org/7"
 
 
 async def add_receiver(world: NodeInMemory, name: str, **settings: Any) -> None:
-    made = NewAlertReceiver(name=name, way="webhook", **settings)
+    made = NewAlertReceiver(name=name, mode="webhook", **settings)
     await run(world, lambda view, change_context: create_receiver(view, made, change_context))
 
 
@@ -229,7 +229,7 @@ async def test_monitor_gets_heartbeats_only_while_the_coordinator_can_write(node
 
 async def test_wrong_monitor_gets_all_problems_and_narrow_filters_get_a_warning(node: Node) -> None:
     world = node.world
-    wrong = NewAlertReceiver(name="a", way="mail", target="a@example.org", severity="error", alive_every_s=9)
+    wrong = NewAlertReceiver(name="a", mode="mail", target="a@example.org", severity="error", alive_every_s=9)
     found = await refused(world, lambda view, change_context: create_receiver(view, wrong, change_context))
     assert found == {"alive_needs_webhook", "alive_with_filters", "alive_interval"}
 

@@ -10,7 +10,7 @@ import pytest
 from quorate.model.base import replace
 from quorate.node.validation.probes import LARGE_PACKET_COUNT, SMALL_PACKET_COUNT, ProbeListener, send_probes
 from quorate.node.validation.protocol import ReceivedProbeCount
-from quorate.schema.probes import ProbePlan, Target
+from quorate.schema.probes import ProbePlan, ProbeTarget
 
 HERE, THERE = "127.77.0.1", "127.77.0.2"
 
@@ -27,7 +27,7 @@ def free_ports(count: int) -> list[int]:
 def test_packets_are_counted_in_each_direction_and_closed_ports_are_found() -> None:
     udp_port, tcp_port, closed_port = free_ports(3)
     targets = tuple(
-        Target(host_name=name, addresses={"n": address}, udp_port=udp_port, tcp_ports=(tcp_port, closed_port))
+        ProbeTarget(host_name=name, addresses={"n": address}, udp_port=udp_port, tcp_ports=(tcp_port, closed_port))
         for name, address in (("a", HERE), ("b", THERE))
     )
     sender = ProbePlan(own=0, secret="ab" * 16, machines=targets)

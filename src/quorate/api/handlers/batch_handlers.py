@@ -24,7 +24,7 @@ from quorate.model.base import LocalValue, Value, replace
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
 from quorate.runtime.overriding import override
-from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
+from quorate.schema.changes import BatchRequest, ChangeRequest, ChangeResponse
 
 MAX_CHANGES_PER_BATCH: Final = 100
 """etcd allows 2,048 operations per transaction."""
@@ -95,11 +95,11 @@ class _BatchedCall(ApiCall[Any]):
         return ChangeResponse(id="", name="", changed=False, outcome="noted")
 
 
-def batch_handler(routes: Iterable[BatchableRoute]) -> Callable[[ApiCall[SeveralChanges]], Awaitable[ChangeResponse]]:
+def batch_handler(routes: Iterable[BatchableRoute]) -> Callable[[ApiCall[BatchRequest]], Awaitable[ChangeResponse]]:
     """Return the API handler that commits several requests to `routes` in one transaction."""
     known = tuple(route for route in routes if route.handler in SINGLE_CHANGE_HANDLERS)
 
-    async def several_changes(call: ApiCall[SeveralChanges]) -> ChangeResponse:
+    async def several_changes(call: ApiCall[BatchRequest]) -> ChangeResponse:
         """Apply several changes atomically, with one preview and one entry in the history."""
         wanted, problems, parts = call.body.changes, list[Problem](), list[_BatchItem]()
         changed = set[str]()
@@ -149,7 +149,7 @@ def _route_of(known: Iterable[BatchableRoute], request: ChangeRequest) -> tuple[
     return None, {}
 
 
-def _require_roles(call: ApiCall[SeveralChanges], routes: Iterable[BatchableRoute | None]) -> None:
+def _require_roles(call: ApiCall[BatchRequest], routes: Iterable[BatchableRoute | None]) -> None:
     """Raise Refused, listing each change that the caller may not make. Runs before any name lookup."""
     problems = list[Problem]()
     for number, route in enumerate(routes):
@@ -163,7 +163,7 @@ def _require_roles(call: ApiCall[SeveralChanges], routes: Iterable[BatchableRout
 
 
 async def _collect(
-    call: ApiCall[SeveralChanges], route: BatchableRoute | None, path: dict[str, str], request: ChangeRequest
+    call: ApiCall[BatchRequest], route: BatchableRoute | None, path: dict[str, str], request: ChangeRequest
 ) -> list[_BatchItem]:
     if route is None:
         raise Refused(

@@ -32,7 +32,7 @@ from quorate.schema.dependencies import DependencyResponse
 from quorate.schema.fencing import NewFenceDevice
 from quorate.schema.incidents import IncidentList
 from quorate.schema.properties import PropertyList
-from quorate.schema.quorum import LossResponse, QuorumRequest
+from quorate.schema.quorum import QuorumRequest, QuorumWhatIfResponse
 
 
 async def who_am_i(call: ApiCall[NoInput]) -> views.WhoAmI:
@@ -106,7 +106,7 @@ def _with_nodes_still_up(context: Context, changed: ChangeResponse) -> ChangeRes
     )
 
 
-async def check_quorum_without_nodes(call: ApiCall[NoInput]) -> LossResponse:
+async def check_quorum_without_nodes(call: ApiCall[NoInput]) -> QuorumWhatIfResponse:
     """Check whether quorum would survive losing the nodes in `without` (comma-separated). Nothing is changed."""
     names = tuple(call.query.get("without", "").split(","))
     return quorum.check_voter_loss(call.context, names)

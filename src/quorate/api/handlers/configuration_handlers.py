@@ -32,7 +32,7 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.names import full_name
 from quorate.ports.worker import by_reference
 from quorate.runtime.threads import in_thread
-from quorate.schema.can_run import CanRunRequest
+from quorate.schema.can_run import ResourcePreflightRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
 from quorate.wire.configuration_file import FileContent, write_file
@@ -89,7 +89,7 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
             (full_name(g, n), e) for g, group in wanted.groups.items() for n, e in group.resources.items()
         ):
             if name in violations:
-                new = CanRunRequest(type=entry.type, possible_owners=entry.possible_owners)
+                new = ResourcePreflightRequest(type=entry.type, possible_owners=entry.possible_owners)
                 current = find_resource(view, name, [])
                 values = {**dict.fromkeys(current.properties if current is not None else ()), **entry.properties}
                 violations[name] = [
@@ -134,7 +134,7 @@ async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configur
         state = group.state or (desired_state(view, spec.id) if spec is not None else "offline")
         for name, entry in group.resources.items() if state == "online" else ():
             if spec is None or view.find_resource(spec.id, name) is None:
-                new = CanRunRequest(type=entry.type, name=name, properties=entry.properties)
+                new = ResourcePreflightRequest(type=entry.type, name=name, properties=entry.properties)
                 found[full_name(group_name, name)] = await find_already_running(call, new)
     return found
 

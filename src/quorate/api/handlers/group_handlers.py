@@ -35,7 +35,7 @@ from quorate.schema.can_run import preflight_request
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
 from quorate.schema.properties import SetPropertiesRequest
-from quorate.schema.resource_types import TypeCode, TypeList, TypeView
+from quorate.schema.resource_types import RegisterTypeRequest, TypeList, TypeView
 from quorate.schema.resources import NewResource, ResourceChange
 
 DESTROY_STOP_TIMEOUT_S = 15.0
@@ -211,7 +211,7 @@ async def show_type(call: ApiCall[NoInput]) -> TypeView:
     return await in_thread(resource_types.show_type, call.context.view, call.context.types, call.name)
 
 
-async def register_type(call: ApiCall[TypeCode]) -> ChangeResponse:
+async def register_type(call: ApiCall[RegisterTypeRequest]) -> ChangeResponse:
     """Register a resource type for all nodes, or replace its code. The code runs as root on every node."""
     name, types = call.name, call.context.types
 

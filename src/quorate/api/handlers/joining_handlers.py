@@ -26,14 +26,14 @@ from quorate.model.quorum.witness_host import (
 )
 from quorate.model.records import StoreSnapshot
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.tokens import NewToken, TokenRequest
+from quorate.schema.tokens import NewTokenResponse, TokenRequest
 from quorate.wire.join_token import SECRET_BYTES
 
 KEY_ROTATION_TIMEOUT_S: Final = 15.0
 """Timeout for a rotation of the shared keys to finish, in seconds."""
 
 
-async def create_token(call: ApiCall[TokenRequest]) -> NewToken:
+async def create_token(call: ApiCall[TokenRequest]) -> NewTokenResponse:
     """Create a single-use token that lets one machine join the cluster."""
     context = call.context
     # A token contains the CA's fingerprint, so it would be useless if the CA is about to be replaced.
@@ -41,7 +41,7 @@ async def create_token(call: ApiCall[TokenRequest]) -> NewToken:
         raise TemporarilyRefused(Refused([error("token_must_wait", where="cluster")]))
     secret, fingerprint = context.entropy(SECRET_BYTES), context.signer.fingerprint()
 
-    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[NewToken]:
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[NewTokenResponse]:
         return tokens.create_token(
             view, change_context, call.body, fingerprint=fingerprint, secret=secret, credential=call.caller.credential
         )

@@ -23,8 +23,8 @@ from quorate.model.problems import Refused
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.cluster import KeysResponse
-from quorate.schema.networks import NodePaths, PathMatrix
-from quorate.schema.nodes import ConfirmOffRequest, EvictRequest
+from quorate.schema.networks import HeartbeatPathMatrix, NodeHeartbeatPaths
+from quorate.schema.nodes import ConfirmPowerOffRequest, EvictRequest
 
 
 async def get_shared_keys(call: ApiCall[NoInput]) -> KeysResponse:
@@ -66,7 +66,7 @@ async def restart_node(call: ApiCall[NoInput]) -> ChangeResponse:
     return changed
 
 
-async def confirm_powered_off(call: ApiCall[ConfirmOffRequest]) -> ChangeResponse:
+async def confirm_powered_off(call: ApiCall[ConfirmPowerOffRequest]) -> ChangeResponse:
     """Confirm that an unreachable node is powered off. Other nodes take over its groups immediately."""
     report = call.context.report()
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
@@ -107,21 +107,21 @@ def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.WaitCondition:
     return wait.until_node_evicted(changed_node_number(view, done))
 
 
-async def list_node_paths(call: ApiCall[NoInput]) -> NodePaths:
+async def list_node_paths(call: ApiCall[NoInput]) -> NodeHeartbeatPaths:
     """Return from which nodes this node receives heartbeats on each network, with latency and packet loss."""
     return path_views.local_heartbeat_paths(call.context)
 
 
-async def list_paths(call: ApiCall[NoInput]) -> PathMatrix:
+async def list_paths(call: ApiCall[NoInput]) -> HeartbeatPathMatrix:
     """Return the heartbeat connectivity between all nodes on each network, with latency and packet loss.
 
     Every node that is up is queried.
     """
 
-    async def query(node: NodeSpec) -> NodePaths | None:
+    async def query(node: NodeSpec) -> NodeHeartbeatPaths | None:
         response = await call.query_node(node, f"/v1/nodes/{node.node}/paths", b"")
         try:
-            return decode(response, NodePaths, node.name) if response is not None else None
+            return decode(response, NodeHeartbeatPaths, node.name) if response is not None else None
         except CorruptData:
             return None
 

@@ -30,7 +30,7 @@ from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
-from quorate.schema.can_run import CanRunRequest, CanRunResponse
+from quorate.schema.can_run import ResourcePreflightRequest, ResourcePreflightResponse
 
 FIRST_RESPONSE_TIMEOUT_S: Final = 2.0
 """Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""
@@ -40,7 +40,7 @@ MAX_PREFLIGHT_ATTEMPTS: Final = 3
 """How many times a change queries a node that times out."""
 
 
-async def run_preflight(call: ApiCall[CanRunRequest]) -> CanRunResponse:
+async def run_preflight(call: ApiCall[ResourcePreflightRequest]) -> ResourcePreflightResponse:
     """Check whether the possible owners could run a resource that does not exist yet.
 
     Nothing is changed. Only nodes that are up are queried.
@@ -69,7 +69,7 @@ async def check_properties(
     return preflight_problems(view, manifest, responses, is_new=current is None)
 
 
-async def check_disks(call: ApiCall[Any], new: CanRunRequest) -> list[Problem]:
+async def check_disks(call: ApiCall[Any], new: ResourcePreflightRequest) -> list[Problem]:
     """Run the preflight checks of a new replicated disk, whose first start writes to disks. Return errors."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
@@ -112,7 +112,7 @@ async def _query_nodes(
 
 
 async def check_systemd_unit(
-    call: ApiCall[Any], new: CanRunRequest, violations: Sequence[Problem] = ()
+    call: ApiCall[Any], new: ResourcePreflightRequest, violations: Sequence[Problem] = ()
 ) -> Sequence[Problem]:
     """Return an error if no possible owner has the new resource's systemd unit, otherwise `violations`.
 
@@ -126,7 +126,7 @@ async def check_systemd_unit(
         response = await run_preflight(replace(call, body=new))
     except Refused:  # the change itself reports the invalid request
         return violations
-    nowhere = {one.code: one.what for one in response.checks if not one.passed_on and not response.silent}
+    nowhere = {one.code: one.what for one in response.checks if not one.passed_on and not response.unreachable}
     if "unit_exists" in nowhere:
         return [error("unit_on_no_node", where="type", override="--ignore-agent", unit=unit)]
     if "unit_usable" in nowhere:
@@ -134,7 +134,7 @@ async def check_systemd_unit(
     return violations
 
 
-async def find_already_running(call: ApiCall[Any], new: CanRunRequest) -> RunningProbeResult:
+async def find_already_running(call: ApiCall[Any], new: ResourcePreflightRequest) -> RunningProbeResult:
     """Return the nodes on which a new resource's service already runs, if its type forbids two instances."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
@@ -146,7 +146,7 @@ async def find_already_running(call: ApiCall[Any], new: CanRunRequest) -> Runnin
         except Refused:  # the change itself reports the invalid request
             return RunningProbeResult()
         found_on.update(node for one in response.checks if one.code == NOT_RUNNING_CHECK_CODE for node in one.failed_on)
-        silent = tuple(node for node in response.silent if silent is None or node in silent)
+        silent = tuple(node for node in response.unreachable if silent is None or node in silent)
         if not silent:
             break
     return RunningProbeResult(tuple(sorted(found_on)), silent or ())

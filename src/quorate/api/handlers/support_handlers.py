@@ -13,8 +13,8 @@ from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
-from quorate.schema.alerts import AlertTest
-from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
+from quorate.schema.alerts import AlertTestResult
+from quorate.schema.support import LogChunk, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
 DEFAULT_LOG_LINES: Final = 30
 REMOTE_LOG_TIMEOUT_S: Final = 6.0
@@ -28,7 +28,7 @@ async def describe_machine(call: ApiCall[NoInput]) -> MachineDescription:
     return await call.context.describe_machine()
 
 
-async def read_log(call: ApiCall[LogRequest]) -> LogPart:
+async def read_log(call: ApiCall[LogRequest]) -> LogChunk:
     """Return part of a node's log. Nothing is changed."""
     return await call.context.read_log(call.body)
 
@@ -73,11 +73,11 @@ async def collect_resource_log(call: ApiCall[NoInput]) -> ResourceLog:
     lines = (replace(line, node=node.name) for node, one in responses if one for line in one.lines)
     return ResourceLog(
         lines=tuple(sorted(lines, key=lambda line: line.at_us)[-limit:]),
-        silent=tuple(node.name for node, one in responses if one is None),
+        unreachable=tuple(node.name for node, one in responses if one is None),
         after=",".join(f"{node.node}:{after_us[node.node]}" for node in nodes if node.node in after_us),
     )
 
 
-async def send_test_alert(call: ApiCall[NoInput]) -> AlertTest:
+async def send_test_alert(call: ApiCall[NoInput]) -> AlertTestResult:
     """Send a test message to an alert receiver, from the node that handles the request."""
     return await alert_receivers.send_test_alert(call.context, call.name)

@@ -16,8 +16,8 @@ from quorate.control.queries.validation import join_problems_by_machine, validat
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, SentProbes
-from quorate.schema.validation import MachineFacts, ValidationReport
+from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse, MachineProbeResults, ProbePlan
+from quorate.schema.validation import MachineInventory, ValidationReport
 
 LOCAL_ETCD_WAIT_S = 7.0
 """Seconds that a validation waits for this node's etcd member, which may have just started."""
@@ -25,7 +25,7 @@ REMOTE_ETCD_WAIT_S = 1.0
 """The same wait on other nodes. Their whole response must arrive within `app.NODE_QUERY_TIMEOUT_S`."""
 
 
-async def get_machine_facts(call: ApiCall[NoInput]) -> MachineFacts:
+async def get_machine_facts(call: ApiCall[NoInput]) -> MachineInventory:
     """Return facts about a node's machine: software, clock, host names and addresses."""
     return await call.context.machine_facts(REMOTE_ETCD_WAIT_S)
 
@@ -38,10 +38,10 @@ async def validate_cluster(call: ApiCall[NoInput]) -> ValidationReport:
     context = call.context
     clocks_s: dict[str, float] = {}
 
-    async def query(node: NodeSpec) -> MachineFacts | None:
+    async def query(node: NodeSpec) -> MachineInventory | None:
         response = await call.query_node(node, f"/v1/nodes/{node.node}/facts", b"")
         try:
-            facts = decode(response, MachineFacts, node.name) if response is not None else None
+            facts = decode(response, MachineInventory, node.name) if response is not None else None
         except CorruptData:
             return None
         if facts is not None:
@@ -59,14 +59,14 @@ async def validate_cluster(call: ApiCall[NoInput]) -> ValidationReport:
     )
 
 
-async def validate_joining_machines(call: ApiCall[JoiningCheck]) -> JoiningResponse:
+async def validate_joining_machines(call: ApiCall[JoinValidationRequest]) -> JoinValidationResponse:
     """Check whether machines could join the cluster, and have all nodes send probe packets to them.
 
     Nothing is changed. `quorate validate --join` measures the opposite direction.
     """
     context, plan = call.context, call.body.plan
     refusals = join_problems_by_machine(context, call.body.machines)
-    sent: dict[str, SentProbes] = {}
+    sent: dict[str, MachineProbeResults] = {}
 
     async def query(node: NodeSpec) -> None:
         own = {*node.addresses.values()}
@@ -81,12 +81,12 @@ async def validate_joining_machines(call: ApiCall[JoiningCheck]) -> JoiningRespo
         response = await call.query_node(node, f"/v1/nodes/{node.node}/probes", encode(replace(plan, own=place)))
         if response is not None:
             with contextlib.suppress(CorruptData):
-                sent[node.name] = decode(response, SentProbes, node.name)
+                sent[node.name] = decode(response, MachineProbeResults, node.name)
 
     await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *running_peers(context))))
-    return JoiningResponse(refusals=refusals, sent=sent)
+    return JoinValidationResponse(refusals=refusals, sent=sent)
 
 
-async def send_probes(call: ApiCall[ProbePlan]) -> SentProbes:
+async def send_probes(call: ApiCall[ProbePlan]) -> MachineProbeResults:
     """Send probe packets from one node to machines that want to join."""
     return await call.context.send_probes(call.body)

@@ -7,9 +7,9 @@ from typing import Final, NamedTuple
 
 from quorate.model.base import Value
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.changes import ChangeRequest, NewName, PropertyChange, SeveralChanges
+from quorate.schema.changes import BatchRequest, ChangeRequest, PropertyChange, RenameRequest
 from quorate.schema.fencing import NewFenceDevice
-from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup, ReplicaChoice
+from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup, ReplicaActionRequest
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import NewResource, ResourceChange
 
@@ -98,9 +98,9 @@ REQUEST_EXAMPLES: Final[Mapping[type[Value], Value]] = {
     for one in (
         NewGroup(name="shop", preferred_owners=("node1", "node2")),
         MoveRequest(to="node2", return_on_error=True),
-        ReplicaChoice(node="node2"),
+        ReplicaActionRequest(node="node2"),
         MaintenanceRequest(for_s=3600),
-        NewName(name="web-shop"),
+        RenameRequest(name="web-shop"),
         PropertyChange(properties={"description": "the web shop"}),
         NewResource(name="shop-program", group="shop", type="generic_application", properties=_PROGRAM),
         ResourceChange(common={"restart_threshold": 3}, depends_on="[address] and [disk]"),
@@ -110,7 +110,7 @@ REQUEST_EXAMPLES: Final[Mapping[type[Value], Value]] = {
         NewFenceDevice(
             name="pdu", agent="fence_apc_snmp", plugs={"node1": "7", "node2": "8"}, parameters={"ip": "192.0.2.9"}
         ),
-        SeveralChanges(
+        BatchRequest(
             title="the shop",
             changes=(
                 ChangeRequest(path="/v1/groups", body={"name": "shop"}),

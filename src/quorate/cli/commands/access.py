@@ -219,11 +219,11 @@ def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
     Example:
       quorate token create
     """
-    from quorate.schema.tokens import NewToken, TokenRequest
+    from quorate.schema.tokens import NewTokenResponse, TokenRequest
 
     if quiet:
         refuse_options("with --quiet", "as_json")
-    made = session.cluster.request(NewToken, "POST", "tokens", body=TokenRequest(hours=hours, witness=witness))
+    made = session.cluster.request(NewTokenResponse, "POST", "tokens", body=TokenRequest(hours=hours, witness=witness))
     if quiet:
         echo(made.token)
     else:

@@ -22,7 +22,7 @@ from quorate.output.cluster_summary import ClusterSummary, summarize
 from quorate.output.times import DisplayClock
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
-from quorate.schema.objects import AsOf, ClusterStatus, NodeList, WhoAmI
+from quorate.schema.objects import ClusterStatus, Freshness, NodeList, WhoAmI
 from quorate.schema.previews import Forecast
 
 FRESHNESS_CHECK_INTERVAL_S: Final = 1.0
@@ -133,7 +133,7 @@ async def _read_everything(cluster: AsyncCluster) -> FetchedState:
     )
 
 
-def _position(as_of: AsOf) -> tuple[str, int, int]:
+def _position(as_of: Freshness) -> tuple[str, int, int]:
     return as_of.answered_by, as_of.generation, as_of.revision
 
 

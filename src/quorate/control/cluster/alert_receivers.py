@@ -44,7 +44,7 @@ from quorate.schema.alerts import (
     AlertReceiverChange,
     AlertReceiverList,
     AlertReceiverView,
-    AlertTest,
+    AlertTestResult,
     AlertView,
     NewAlertReceiver,
 )
@@ -217,7 +217,7 @@ def show_receiver(context: Context, name: str) -> AlertReceiverView:
 def _receiver(receiver: AlertReceiver) -> AlertReceiverView:
     return AlertReceiverView(
         name=receiver.name,
-        way=receiver.mode,
+        mode=receiver.mode,
         target=receiver.target,
         severity=receiver.severity,
         kinds=receiver.kinds,
@@ -264,7 +264,7 @@ def _delivery(view: ClusterView, name: str, delivery: AlertDeliveryState) -> Ale
     )
 
 
-async def send_test_alert(context: Context, name: str, timeout_s: float = TEST_ALERT_TIMEOUT_S) -> AlertTest:
+async def send_test_alert(context: Context, name: str, timeout_s: float = TEST_ALERT_TIMEOUT_S) -> AlertTestResult:
     """Send a test alert from this node to a receiver, which must respond within `timeout_s` seconds.
 
     Raises Refused if there is no such receiver, or if its secrets cannot be decrypted.
@@ -293,4 +293,4 @@ async def send_test_alert(context: Context, name: str, timeout_s: float = TEST_A
             why = await context.alert_sender.send(receiver, secrets, message)
     except TimeoutError:
         why = f"no response within {timeout_s:g} s"
-    return AlertTest(receiver=receiver.name, answered_by=node, succeeded=not why, problem=why)
+    return AlertTestResult(receiver=receiver.name, answered_by=node, succeeded=not why, problem=why)

@@ -131,7 +131,7 @@ def show_certificate(context: ReadContext) -> ClusterCertificateView:
         names=wanted,
         certificate=known.record.certificate,
         expires_at=format_rfc3339(known.record.expires_s),
-        from_site=known.record.is_custom,
+        is_custom=known.record.is_custom,
     )
 
 

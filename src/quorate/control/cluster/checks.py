@@ -25,7 +25,7 @@ from quorate.model.cluster.checks import CHECK_SETTING_RANGES, CheckSpec, parse_
 from quorate.model.problems import Problem, Refused, error, quote_name, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.health_check import CommandCheck
-from quorate.schema.checks import CheckChange, CheckList, CheckOnNode, CheckSettings, CheckView, NewCheck
+from quorate.schema.checks import CheckChange, CheckList, CheckSettings, CheckView, NewCheck, NodeCheckResult
 
 MAX_CHECKS: Final = 64
 MAX_CHECK_TARGETS: Final = 16
@@ -133,11 +133,11 @@ def show_check(context: Context, name: str) -> CheckView:
     )
 
 
-def _result(view: ClusterView, check: str, node: int) -> CheckOnNode:
+def _result(view: ClusterView, check: str, node: int) -> NodeCheckResult:
     known, name = check_report(view, check, node), node_name(view, node)
     if known is None:
-        return CheckOnNode(node=name, state="unknown")
-    return CheckOnNode(
+        return NodeCheckResult(node=name, state="unknown")
+    return NodeCheckResult(
         node=name, state=known.record.state, since=format_rfc3339(known.record.at_s), problem=known.record.problem
     )
 

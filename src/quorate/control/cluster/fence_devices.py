@@ -45,11 +45,11 @@ from quorate.ports.secret_keys import DecryptionError
 from quorate.runtime.threads import in_thread
 from quorate.schema.fencing import (
     FenceAttemptView,
-    FenceChange,
     FenceCheck,
+    FenceDeviceChange,
     FenceDeviceList,
     FenceDeviceView,
-    FenceTest,
+    FenceTestResult,
     NewFenceDevice,
 )
 
@@ -118,7 +118,7 @@ def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
 
 
 def change_device(
-    view: ClusterView, name: str, request: FenceChange, change_context: ChangeContext
+    view: ClusterView, name: str, request: FenceDeviceChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Change settings, plugs or parameters of a fence device.
 
@@ -259,7 +259,7 @@ def _device(view: ClusterView, device: FenceDevice) -> FenceDeviceView:
     )
 
 
-async def run_device_test(context: Context, name: str) -> FenceTest:
+async def run_device_test(context: Context, name: str) -> FenceTestResult:
     """Test a fence device without powering anything off: query the status of the device and of every plug.
 
     Raises Refused if the device is unknown, or if its secrets cannot be decrypted.
@@ -290,7 +290,7 @@ async def run_device_test(context: Context, name: str) -> FenceTest:
             checks.append(FenceCheck(action="status", succeeded=False, found=found))
     # Some single-plug agents exit with 2 from "monitor" if the plug is off, so only the plug checks count.
     plugs_good = all(check.succeeded for check in checks[1:])
-    return FenceTest(
+    return FenceTestResult(
         device=device.name,
         answered_by=node_name(view, context.node),
         succeeded=plugs_good and bool(device.plugs),

@@ -21,7 +21,7 @@ from quorate.model.common_properties import INTERFACE_SCHEMA, NETWORK_SCHEMA, pa
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Guard, Write, unchanged_guard
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 
 
 def change_network(
@@ -53,7 +53,7 @@ def change_network(
 
 
 def rename_network(
-    view: ClusterView, name: str, request: NewName, change_context: ChangeContext
+    view: ClusterView, name: str, request: RenameRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Rename a network, including in the node and cluster records that refer to it."""
     problems: list[Problem] = []

@@ -21,7 +21,7 @@ from quorate.model.common_properties import CLUSTER_SCHEMA, parse_common_propert
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import unchanged_guard
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 
 
 def cluster_record(view: ClusterView) -> Versioned[ClusterSpec]:
@@ -76,7 +76,9 @@ def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transac
     )
 
 
-def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def rename_cluster(
+    view: ClusterView, request: RenameRequest, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Rename the cluster. Its DNS names are updated within a few seconds."""
     known = cluster_record(view)
     problems = name_problems(request.name, "name")

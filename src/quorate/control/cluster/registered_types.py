@@ -33,11 +33,11 @@ from quorate.model.resources.registered_type import (
 )
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
-from quorate.schema.resource_types import TypeCode
+from quorate.schema.resource_types import RegisterTypeRequest
 
 
 def register_type(
-    view: ClusterView, name: str, request: TypeCode, change_context: ChangeContext
+    view: ClusterView, name: str, request: RegisterTypeRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Register a resource type for all nodes, or replace its code."""
     record, known = RegisteredType(name=name, code=request.code), view.registered_types.get(name)

@@ -24,7 +24,7 @@ from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import PropertyChange
 from quorate.schema.checks import CheckChange, NewCheck
 from quorate.schema.configuration import AlertReceiverEntry, FenceDeviceEntry, GroupEntry, GroupSetEntry
-from quorate.schema.fencing import FenceChange, NewFenceDevice
+from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import NewGroup
 
@@ -142,7 +142,7 @@ def _fence_device(commands: ApplyCommandRunner, name: str, entry: FenceDeviceEnt
         if secrets or export_fence_device(commands.view, current) != wanted:
             unlisted = dict.fromkeys(current.secrets.keys() - set(entry.secrets))
             parameters = dict.fromkeys(current.parameters) | unlisted | entry.parameters
-            change = FenceChange(parameters=parameters, secrets={**secrets}, plugs=entry.plugs, **settings)
+            change = FenceDeviceChange(parameters=parameters, secrets={**secrets}, plugs=entry.plugs, **settings)
             commands.run(path, fencing.change_device, name, change)
     commands.add_secret_placeholders(path, keys.SPEC_FENCE_DEVICE + name.casefold(), entry.secrets)
 

@@ -27,9 +27,9 @@ from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import Store
 from quorate.ports.worker import Worker, WorkerName
-from quorate.schema.probes import ProbePlan, SentProbes
-from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
-from quorate.schema.validation import MachineFacts
+from quorate.schema.probes import MachineProbeResults, ProbePlan
+from quorate.schema.support import LogChunk, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
+from quorate.schema.validation import MachineInventory
 from quorate.telemetry import Measurements
 from quorate.wire.host_channel import ControlAnswer, Json
 
@@ -119,16 +119,16 @@ class Context(ReadContext, Protocol):
     async def describe_machine(self) -> MachineDescription:
         """Return diagnostic information about this node's machine. It contains no secrets."""
 
-    async def read_log(self, request: LogRequest) -> LogPart:
+    async def read_log(self, request: LogRequest) -> LogChunk:
         """Return a part of a log of this node, without secrets. Raises Refused if there is no such log."""
 
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
         """Return this node's most recent log lines about a resource, without secrets."""
 
-    async def machine_facts(self, wait_s: float) -> MachineFacts:
+    async def machine_facts(self, wait_s: float) -> MachineInventory:
         """Return diagnostic facts about this machine, waiting at most `wait_s` seconds for its etcd member."""
 
-    async def send_probes(self, plan: ProbePlan) -> SentProbes:
+    async def send_probes(self, plan: ProbePlan) -> MachineProbeResults:
         """Send network probe packets to machines that want to join the cluster. Send none if `plan` is invalid."""
 
     async def newest_witness_log(self, log: RaftLogPosition, *, note: bool) -> RaftLogPosition:

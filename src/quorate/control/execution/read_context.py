@@ -17,7 +17,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error
 from quorate.runtime.threads import in_thread
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import Freshness
 
 V = TypeVar("V")
 
@@ -117,10 +117,10 @@ def not_formed_error(context: ReadContext) -> Refused:
     return Refused([error("cluster_not_formed"), *context.store_problems()])
 
 
-def cache_freshness(context: ReadContext) -> AsOf:
+def cache_freshness(context: ReadContext) -> Freshness:
     """Return the cache's store revision and age, so that a query response shows how fresh it is."""
     position = context.view.position
-    return AsOf(
+    return Freshness(
         generation=position.generation,
         revision=position.revision,
         age_s=round(context.cache_age_s(), 3),

@@ -66,7 +66,7 @@ def adopt_data(
         raise Refused(problems)
     known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id
     statuses = (one.record for one in view.replicas.get(spec.id, {}).values())
-    wanted = DataAdoption(node=node.node, directory=request.folder)
+    wanted = DataAdoption(node=node.node, directory=request.directory)
     record = with_adoption(known.record if known is not None else ReplicationRecord(), wanted, view.nodes, statuses)
     guards = (
         unchanged_guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]),
@@ -75,7 +75,7 @@ def adopt_data(
         unchanged_guard(place, known),
     )
     change = Transaction(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))
-    source = f" in {request.folder}" if request.folder else ""
+    source = f" in {request.directory}" if request.directory else ""
     return with_audit(change, change_context, "adopt", "group", f"the data{source} on {node.name} replace all others")
 
 

@@ -21,7 +21,7 @@ from quorate.schema.dependencies import (
     DependencyResponse,
     DependencyView,
     GroupDependencies,
-    ImpactView,
+    OfflineImpactView,
     UnaffectedResource,
 )
 from quorate.schema.resources import ResourceChange
@@ -76,7 +76,7 @@ def group_dependencies(context: ReadContext, name: str) -> GroupDependencies:
     return GroupDependencies(group=spec.name, resources=tuple(_view(view, member) for member in members))
 
 
-def show_offline_impact(context: ReadContext, name: str) -> ImpactView:
+def show_offline_impact(context: ReadContext, name: str) -> OfflineImpactView:
     """Return which resources would go offline if this resource went offline.
 
     Raises Refused if there is no such resource.
@@ -86,7 +86,7 @@ def show_offline_impact(context: ReadContext, name: str) -> ImpactView:
     online = frozenset(own for own, member in members.items() if resource_status(view, member).state == "online")
     assumed = spec.id not in online
     found = offline_impact_of(members, frozenset(members) if assumed else online, spec.id)
-    return ImpactView(
+    return OfflineImpactView(
         resource=spec.name,
         group=view.groups[spec.group].record.name,
         assumed=assumed,

@@ -62,7 +62,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AcceptedLoss
 from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, is_desired_online
 from quorate.model.text.formatting import humanize_identifier
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.groups import NewGroup
 
 IGNORED_OWNER_REASON_CODES: Final = EVACUATION_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
@@ -319,7 +319,7 @@ def stop_group(
 
 
 def rename_group(
-    view: ClusterView, name: str, request: NewName, change_context: ChangeContext
+    view: ClusterView, name: str, request: RenameRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Rename a group. Running resources are not affected."""
     problems: list[Problem] = []

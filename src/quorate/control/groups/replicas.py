@@ -23,25 +23,25 @@ from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.model.resources.workload import GroupSpec
 from quorate.model.text.formatting import humanize_identifier
-from quorate.schema.groups import ReplicaChoice
+from quorate.schema.groups import ReplicaActionRequest
 
 
 def restart_replica(
-    view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
+    view: ClusterView, name: str, request: ReplicaActionRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Restart the replica on one node, with the current settings and binaries."""
     return _request(view, name, request, change_context, rebuilds=False)
 
 
 def rebuild_replica(
-    view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
+    view: ClusterView, name: str, request: ReplicaActionRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Rebuild the replica on one node with a full resync, as soon as the primary no longer relies on its data."""
     return _request(view, name, request, change_context, rebuilds=True)
 
 
 def _request(
-    view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext, *, rebuilds: bool
+    view: ClusterView, name: str, request: ReplicaActionRequest, change_context: ChangeContext, *, rebuilds: bool
 ) -> Transaction[ChangeResult]:
     problems = list[Problem]()
     group, node = find_group(view, name, problems), find_node(view, request.node, problems, "node")

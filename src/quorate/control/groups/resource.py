@@ -50,7 +50,7 @@ from quorate.model.resources.workload import (
     should_be_online,
 )
 from quorate.model.text.formatting import humanize_identifier
-from quorate.schema.changes import NewName
+from quorate.schema.changes import RenameRequest
 
 
 def start_resource(
@@ -215,7 +215,7 @@ def resource_and_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]
 
 
 def rename_resource(
-    view: ClusterView, name: str, request: NewName, change_context: ChangeContext
+    view: ClusterView, name: str, request: RenameRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Rename a resource. Running resources are not affected, and dependencies remain valid."""
     problems: list[Problem] = []

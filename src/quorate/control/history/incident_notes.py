@@ -12,7 +12,7 @@ from quorate.model.base import replace
 from quorate.model.monitoring.incident import IncidentNote
 from quorate.model.problems import Refused, error
 from quorate.model.records import unchanged_guard
-from quorate.schema.incidents import NewNote
+from quorate.schema.incidents import NewIncidentNote
 
 MAX_NOTE_LENGTH: Final = 2000
 MAX_NOTES_PER_INCIDENT: Final = 50
@@ -20,7 +20,7 @@ MAX_NOTES_PER_INCIDENT: Final = 50
 
 
 def add_note(
-    view: ClusterView, incident: str, request: NewNote, change_context: ChangeContext
+    view: ClusterView, incident: str, request: NewIncidentNote, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Add a note to an incident, with its author and time.
 

@@ -54,13 +54,13 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
-from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.checks import CheckChange, NewCheck
-from quorate.schema.fencing import FenceChange, NewFenceDevice
+from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.quorum import QuorumRequest
-from quorate.schema.resource_types import TypeCode
+from quorate.schema.resource_types import RegisterTypeRequest
 from quorate.schema.resources import MoveResourceRequest, NewCheckpoint, NewResource, ResourceChange
 
 V = TypeVar("V")
@@ -181,7 +181,7 @@ def _recreate_object(target: RevertTarget, record: Value) -> Iterator[RevertComm
         case CheckSpec():
             yield _bind_command(checks.create_check, NewCheck(name=record.name, **checks.check_settings_dict(record)))
         case RegisteredType():
-            yield _bind_command(registered_types.register_type, record.name, TypeCode(code=record.code))
+            yield _bind_command(registered_types.register_type, record.name, RegisterTypeRequest(code=record.code))
         case _:
             return
 
@@ -245,7 +245,7 @@ def _change_object(target: RevertTarget, now: Value, wanted: Value) -> Iterator[
             others = {name: getattr(wanted, name) for name in fencing.DEVICE_SETTING_NAMES}
             plugs = {node_name(target.view, int(node)): plug for node, plug in wanted.plugs.items()}
             yield _bind_command(
-                fencing.change_device, now.name, FenceChange(parameters=parameters, plugs=plugs, **others)
+                fencing.change_device, now.name, FenceDeviceChange(parameters=parameters, plugs=plugs, **others)
             )
         case AlertReceiver(), AlertReceiver():
             yield _bind_command(
@@ -259,7 +259,7 @@ def _change_object(target: RevertTarget, now: Value, wanted: Value) -> Iterator[
         case CheckSpec(), CheckSpec():
             yield _bind_command(checks.change_check, now.name, CheckChange(**checks.check_settings_dict(wanted)))
         case RegisteredType(), RegisteredType():
-            yield _bind_command(registered_types.register_type, now.name, TypeCode(code=wanted.code))
+            yield _bind_command(registered_types.register_type, now.name, RegisterTypeRequest(code=wanted.code))
         case FaultDomainTree(), FaultDomainTree():
             yield _bind_command(fault_domains.restore_fault_domains, wanted)
         case NetworkSpec(), NetworkSpec():
@@ -275,12 +275,12 @@ def _change_cluster(now: ClusterSpec, wanted: ClusterSpec) -> Iterator[RevertCom
     if values:
         yield _bind_command(cluster.change_cluster, PropertyChange(properties=values))
     if now.name != wanted.name:
-        yield _bind_command(cluster.rename_cluster, NewName(name=wanted.name))
+        yield _bind_command(cluster.rename_cluster, RenameRequest(name=wanted.name))
 
 
 def _change_node(now: NodeSpec, wanted: NodeSpec) -> Iterator[RevertCommand]:
     if now.name != wanted.name:
-        yield _bind_command(nodes.rename_node, str(now.node), NewName(name=wanted.name))
+        yield _bind_command(nodes.rename_node, str(now.node), RenameRequest(name=wanted.name))
     values = _differing(now, wanted, NODE_PROPERTIES)
     if values:
         yield _bind_command(node_properties.change_node, str(now.node), PropertyChange(properties=values))
@@ -288,7 +288,7 @@ def _change_node(now: NodeSpec, wanted: NodeSpec) -> Iterator[RevertCommand]:
 
 def _change_group(target: RevertTarget, now: GroupSpec, wanted: GroupSpec) -> Iterator[RevertCommand]:
     if now.name != wanted.name:
-        yield _bind_command(groups.rename_group, now.id, NewName(name=wanted.name))
+        yield _bind_command(groups.rename_group, now.id, RenameRequest(name=wanted.name))
     values = _differing(now, wanted, GROUP_PROPERTIES)
     if now.preferred_owners != wanted.preferred_owners:
         values["preferred_owners"] = list(_nodes(target.view, wanted.preferred_owners))
@@ -300,7 +300,7 @@ def _change_group(target: RevertTarget, now: GroupSpec, wanted: GroupSpec) -> It
 
 def _change_resource(target: RevertTarget, now: ResourceSpec, wanted: ResourceSpec) -> Iterator[RevertCommand]:
     if now.name != wanted.name:
-        yield _bind_command(resources.rename_resource, now.id, NewName(name=wanted.name))
+        yield _bind_command(resources.rename_resource, now.id, RenameRequest(name=wanted.name))
     if now.group != wanted.group:
         yield _bind_command(resource_moves.move_to_group, now.id, MoveResourceRequest(group=wanted.group))
     yield lambda view, change_context: resource_writing.change_resource(
@@ -337,7 +337,7 @@ def _network(view: ClusterView, now: NetworkSpec, wanted: NetworkSpec) -> Iterat
         if part:
             yield _bind_command(networks.change_network, now.id, PropertyChange(properties=part))
     if now.name != wanted.name:
-        yield _bind_command(networks.rename_network, now.id, NewName(name=wanted.name))
+        yield _bind_command(networks.rename_network, now.id, RenameRequest(name=wanted.name))
     before, after = now.interface_descriptions, wanted.interface_descriptions
     for network_status in network_statuses(view):
         for interface in network_status.interfaces if network_status.network.id == now.id else ():

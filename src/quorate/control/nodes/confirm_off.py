@@ -22,11 +22,15 @@ from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.records import unchanged_guard
-from quorate.schema.nodes import ConfirmOffRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest
 
 
 def confirm_node_off(
-    view: ClusterView, name: str, request: ConfirmOffRequest, reachable: frozenset[int], change_context: ChangeContext
+    view: ClusterView,
+    name: str,
+    request: ConfirmPowerOffRequest,
+    reachable: frozenset[int],
+    change_context: ChangeContext,
 ) -> Transaction[ChangeResult]:
     """Record that an operator has verified that the unreachable node is powered off.
 

@@ -23,7 +23,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.drills import ACTIVE_DRILL_STATES, Drill
 from quorate.model.problems import Problem, Refused, Severity, error, quote_name
 from quorate.model.records import Put, Write, unchanged_guard
-from quorate.schema.drills import DrilledGroupView, DrillList, DrillView, NewDrill
+from quorate.schema.drills import DrillDowntimeView, DrillList, DrillView, NewDrill
 from quorate.schema.nodes import DrainRequest
 
 
@@ -120,6 +120,6 @@ def _view(view: ClusterView, drill: Drill) -> DrillView:
         author=drill.author,
         at=format_rfc3339(drill.requested_s),
         duration_s=round(drill.ended_s - drill.began_s, 3) if drill.ended_s and drill.began_s else 0.0,
-        sentence=describe_drill_outcome(drill),
-        groups=tuple(DrilledGroupView(group=one.name, away_ms=one.downtime_ms) for one in drill.groups),
+        summary=describe_drill_outcome(drill),
+        groups=tuple(DrillDowntimeView(group=one.name, downtime_ms=one.downtime_ms) for one in drill.groups),
     )

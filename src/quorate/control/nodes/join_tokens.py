@@ -22,7 +22,7 @@ from quorate.model.base import CorruptData, decode, replace
 from quorate.model.cluster.enrolment import TokenRecord
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.records import KeyUnchanged, KeyValue, unchanged_guard
-from quorate.schema.tokens import NewToken, TokenList, TokenRequest, TokenState, TokenView
+from quorate.schema.tokens import NewTokenResponse, TokenList, TokenRequest, TokenState, TokenView
 from quorate.wire.join_token import JoinToken, encode_token, secret_hash
 
 MAX_TOKEN_TTL_HOURS: Final = 24 * 30
@@ -37,7 +37,7 @@ def create_token(
     fingerprint: bytes,
     secret: bytes,
     credential: str = "",
-) -> Transaction[NewToken]:
+) -> Transaction[NewTokenResponse]:
     """Create a single-use token with which a machine can join. It contains the API addresses of all nodes.
 
     `credential` identifies its creator's certificate or password. The token is revoked together with that.
@@ -62,7 +62,7 @@ def create_token(
     change = Transaction(
         (unchanged_guard(key, None),),
         (put(key, record),),
-        NewToken(token=token_text, expires_at=expires_at, id=token_id),
+        NewTokenResponse(token=token_text, expires_at=expires_at, id=token_id),
     )
     return with_audit_record(change, change_context, verb="create", kind="token", object_id=token_id, object_name="")
 

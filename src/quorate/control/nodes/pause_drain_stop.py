@@ -26,7 +26,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem, Refused, error, quote_name, warning
 from quorate.model.records import unchanged_guard
-from quorate.schema.changes import ChangeResponse, NewName
+from quorate.schema.changes import ChangeResponse, RenameRequest
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 
 
@@ -115,7 +115,7 @@ STOP_ANYWAY_PROBLEM_CODES: Final = {
 
 
 def rename_node(
-    view: ClusterView, name: str, request: NewName, change_context: ChangeContext
+    view: ClusterView, name: str, request: RenameRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Rename a node.
 

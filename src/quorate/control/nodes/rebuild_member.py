@@ -25,11 +25,11 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.model.records import unchanged_guard
-from quorate.schema.nodes import RebuildRequest
+from quorate.schema.nodes import RebuildMemberRequest
 
 
 def rebuild_etcd_member(
-    view: ClusterView, name: str, request: RebuildRequest, change_context: ChangeContext
+    view: ClusterView, name: str, request: RebuildMemberRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Request that a node's etcd member be rebuilt from the data of the other members."""
     node = find_or_refuse(find_node, view, name)

@@ -26,7 +26,7 @@ from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE, NodeCheck, 
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import Manifest, ResourceClass, parse_private_properties, resolve_properties
 from quorate.model.text.formatting import join_names
-from quorate.schema.can_run import CanRunRequest, CanRunResponse, CheckView
+from quorate.schema.can_run import PreflightCheckView, ResourcePreflightRequest, ResourcePreflightResponse
 
 MAX_NODES_IN_MESSAGE: Final = 5
 NEGATED_VERB_PHRASES: Final = {
@@ -38,7 +38,9 @@ NEGATED_VERB_PHRASES: Final = {
 }
 
 
-def build_preflight_request(context: Context, request: CanRunRequest) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
+def build_preflight_request(
+    context: Context, request: ResourcePreflightRequest
+) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
     """Build the request that asks nodes whether they could run a new resource, and return it with those nodes.
 
     The nodes are the possible owners that are up. Raises Refused.
@@ -59,10 +61,10 @@ def build_preflight_request(context: Context, request: CanRunRequest) -> tuple[P
 
 def merge_preflight_results(
     context: Context,
-    request: CanRunRequest,
+    request: ResourcePreflightRequest,
     preflight: PreflightRequest,
     responses: Mapping[int, PreflightResult | None],
-) -> CanRunResponse:
+) -> ResourcePreflightResponse:
     """Merge the nodes' responses into one result per check. None stands for a node that did not respond."""
     view = context.view
     silent = tuple(node_name(view, node) for node, response in responses.items() if response is None)
@@ -81,7 +83,7 @@ def merge_preflight_results(
     for taken in _address_conflicts(context, manifest, preflight) if manifest is not None else ():
         # The cluster can name the owner. The nodes could at best name a MAC address.
         checks = [one for one in checks if not (one.is_shared and one.property == taken.property)] + [taken]
-    return CanRunResponse(as_of=cache_freshness(context), checks=tuple(checks), silent=silent)
+    return ResourcePreflightResponse(as_of=cache_freshness(context), checks=tuple(checks), unreachable=silent)
 
 
 class _Responders(LocalValue):
@@ -108,7 +110,7 @@ def _type_checks(type_name: str, heard: Mapping[str, PreflightResult]) -> dict[s
     }
 
 
-def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckView:
+def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responders) -> PreflightCheckView:
     first = next(iter(results.values()))
     failed = {node: check.reason for node, check in results.items() if not check.passed}
     passed = tuple(node for node in results if node not in failed)
@@ -134,7 +136,7 @@ def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responde
         what = _negated(first.words, f"any {responders.one}", f"every {responders.one}") + (
             f" ({reasons})" if reasons else ""
         )
-    return CheckView(
+    return PreflightCheckView(
         code=first.code,
         property=first.property,
         passed=not failed,
@@ -165,13 +167,13 @@ def _describe_passing_nodes(passed: Sequence[str], failed: Mapping[str, str], re
     return f"{where}, not on {join_names(named)}" if named else where
 
 
-def _address_conflicts(context: Context, manifest: Manifest, preflight: PreflightRequest) -> list[CheckView]:
+def _address_conflicts(context: Context, manifest: Manifest, preflight: PreflightRequest) -> list[PreflightCheckView]:
     if manifest.resource_class is not ResourceClass.NETWORK:
         return []  # the type only refers to addresses, and does not configure them
     names = [one.name for one in manifest.properties if one.form is PropertyForm.IP_ADDRESS]
     given = {name: ipaddress.ip_address(str(value)) for name in names if (value := preflight.properties[name])}
     return [
-        CheckView(
+        PreflightCheckView(
             code="address_in_cluster",
             property=name,
             passed=False,

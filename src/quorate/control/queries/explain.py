@@ -35,11 +35,11 @@ from quorate.core.view.reasons import node_name
 from quorate.model.resources.workload import GroupState
 from quorate.model.text.formatting import join_names, pluralize, state_phrase
 from quorate.schema.explanations import (
-    CandidateView,
-    ElsewhereView,
+    CandidateNodeView,
     GroupExplanation,
-    HostedView,
+    HostedGroupView,
     NodeExplanation,
+    NonHostedGroupView,
     ResourceExplanation,
 )
 
@@ -77,7 +77,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
         waits_for=_not_in_headline(headline, found.waits_for),
         what_would_help=found.what_would_help,
         nodes=tuple(
-            CandidateView(
+            CandidateNodeView(
                 node=one.name,
                 owner=one.owner,
                 rank=one.rank,
@@ -87,7 +87,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
             for one in found.nodes
         ),
         replication=view_replicas(context.view, spec.id),
-        copies=view_instances(context.view, spec.id),
+        instances=view_instances(context.view, spec.id),
     )
 
 
@@ -155,8 +155,8 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
         why_so=found.why_so,
         what_would_help=found.what_would_help,
         leaving=found.leaving,
-        hosts=tuple(HostedView(group=h.group, state=states[h.group], why=h.why, next=h.next) for h in found.hosts),
-        elsewhere=tuple(ElsewhereView(group=e.group, rank=e.rank, why=e.why) for e in found.elsewhere),
+        hosts=tuple(HostedGroupView(group=h.group, state=states[h.group], why=h.why, next=h.next) for h in found.hosts),
+        elsewhere=tuple(NonHostedGroupView(group=e.group, rank=e.rank, why=e.why) for e in found.elsewhere),
     )
 
 

@@ -173,9 +173,11 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     if group.desired_state != "online" or not group.resources:
         return []
     where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
-    if group.copies is not None and group.state == "online":
-        return _missing_instance_warnings(view, group, wall_s) if group.copies.working < group.copies.wanted else []
-    if group.copies is not None:
+    if group.instances is not None and group.state == "online":
+        return (
+            _missing_instance_warnings(view, group, wall_s) if group.instances.working < group.instances.wanted else []
+        )
+    if group.instances is not None:
         why = f": {_explained_cause(view, replace(group, state='offline'), wall_s)}" if explains else ""
         return [
             error("group_not_online", where=where, group=group.name, state=humanize_identifier(group.state), why=why)

@@ -24,8 +24,8 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import Reason
-from quorate.schema.objects import AsOf, ReasonView
-from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
+from quorate.schema.objects import Freshness, ReasonView
+from quorate.schema.previews import FailureImpactView, Forecast, PredictedStepView, Preview, UnavailableGroupView
 
 
 def preview_change(context: ReadContext, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
@@ -162,10 +162,10 @@ def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:
         yield "quorum", _quorum_name(view), frozenset({QUORUM_RESOURCE_VOTER_ID})
 
 
-def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: LossForecast) -> LossView:
+def _loss_view(view: ClusterView, seen: Freshness, kind: str, name: str, loss: LossForecast) -> FailureImpactView:
     shown = _preview_with_names(view, view, loss.prediction, seen, name, reason_data=False)
     moved = replace(loss.prediction, steps=loss.moved)
-    return LossView(
+    return FailureImpactView(
         lost=name,
         kind=kind,
         keeps_majority=loss.keeps_majority,
@@ -178,7 +178,13 @@ def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: LossFo
 
 
 def _preview_with_names(
-    current: ClusterView, changed_view: ClusterView, found: Prediction, seen: AsOf, of: str, *, reason_data: bool = True
+    current: ClusterView,
+    changed_view: ClusterView,
+    found: Prediction,
+    seen: Freshness,
+    of: str,
+    *,
+    reason_data: bool = True,
 ) -> Preview:
     """Convert a prediction into its API view, with names instead of ids. `reason_data` adds structured reasons.
 
@@ -205,7 +211,7 @@ def _preview_with_names(
 
     away_ms = _estimate_downtimes(current, changed_view, found.steps)
     steps = tuple(
-        StepView(
+        PredictedStepView(
             group=group(step.group),
             what=step.what,
             source=node(step.source),
@@ -217,15 +223,15 @@ def _preview_with_names(
             reason_data=data(step.reasons),
             resources=tuple(resource(one) for one in step.resources),
             anyway=step.anyway,
-            away_ms=0 if step.delays else away_ms.get(number, 0),
+            downtime_ms=0 if step.delays else away_ms.get(number, 0),
             delays=tuple(format_reason(changed_view, reason) for reason in step.delays),
         )
         for number, step in enumerate(found.steps)
     )
 
-    def to_views(kept: tuple[BlockedGroup, ...]) -> tuple[UnservedView, ...]:
+    def to_views(kept: tuple[BlockedGroup, ...]) -> tuple[UnavailableGroupView, ...]:
         return tuple(
-            UnservedView(
+            UnavailableGroupView(
                 group=group(one.group),
                 node=node(one.node),
                 why=tuple(format_reason(changed_view, reason) for reason in one.waits),

@@ -12,7 +12,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.monitoring.incident import Incident, incident_sort_key
 from quorate.model.problems import Problem, Refused, error, quote_name
-from quorate.schema.incidents import IncidentGroupView, IncidentLine, IncidentList, IncidentView
+from quorate.schema.incidents import IncidentGroupView, IncidentList, IncidentSummary, IncidentView
 
 
 def list_incidents(context: ReadContext, page: PageRequest, group: str) -> IncidentList:
@@ -31,7 +31,7 @@ def list_incidents(context: ReadContext, page: PageRequest, group: str) -> Incid
     if wanted and not kept and find_group(context.view, group, problems) is None:
         raise Refused(problems)
     lines = tuple(
-        IncidentLine(
+        IncidentSummary(
             id=incident.id,
             at=format_rfc3339(incident.began_s, "milliseconds"),
             cause=incident.cause,
@@ -39,7 +39,7 @@ def list_incidents(context: ReadContext, page: PageRequest, group: str) -> Incid
             has_recovered=incident.has_recovered,
             duration_ms=incident.duration_ms,
             groups=len(incident.groups) + incident.more_groups,
-            sentence=incident.summary,
+            summary=incident.summary,
         )
         for incident in _older_than(kept, page.after)[: page.limit]
     )
@@ -70,13 +70,13 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
         at=format_rfc3339(found.began_s, "milliseconds"),
         cause=found.cause,
         nodes=tuple(node_name(view, node) for node in found.nodes),
-        sentence=found.summary,
+        summary=found.summary,
         duration_ms=found.duration_ms,
         durations=found.durations,
         groups=tuple(
             IncidentGroupView(
                 group=one.name,
-                former=node_name(view, one.previous_owner),
+                previous_owner=node_name(view, one.previous_owner),
                 owner=node_name(view, one.owner),
                 outcome=one.outcome,
                 why=one.why,

@@ -15,7 +15,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.resources.group_data import read_group_data
 from quorate.model.resources.job_runs import JobRun, JobRuns, job_runs_key
 from quorate.model.resources.workload import ResourceSpec
-from quorate.schema.resources import JobRunList, JobRunView, RunState
+from quorate.schema.resources import JobRunList, JobRunState, JobRunView
 
 SCHEDULED_JOB_TYPE = "scheduled_job"
 
@@ -40,7 +40,7 @@ def _is_still_running(view: ClusterView, spec: ResourceSpec, run: JobRun) -> boo
 
 
 def _view(run: JobRun, *, runs: bool) -> JobRunView:
-    state: RunState = "running" if runs else "interrupted"
+    state: JobRunState = "running" if runs else "interrupted"
     if run.ended_s:
         state = "succeeded" if run.succeeded else "failed"
     return JobRunView(

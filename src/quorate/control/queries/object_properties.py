@@ -50,5 +50,5 @@ def _view(definition: PropertyDefinition, value: PropertyValue, effective: Prope
         choices=definition.choices,
         default=definition.default,
         read_only=definition.read_only,
-        words=definition.words,
+        description=definition.words,
     )

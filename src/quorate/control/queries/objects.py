@@ -49,8 +49,8 @@ from quorate.model.resources.node_values import override_property_name
 from quorate.model.resources.properties import format_property_value
 from quorate.model.resources.workload import Reason, ResourceSpec, display_state, should_be_online
 from quorate.schema.objects import (
+    ClonedGroupView,
     CloneInstanceView,
-    CloneView,
     GroupList,
     GroupView,
     NodeList,
@@ -255,7 +255,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
         flags=tuple(dict.fromkeys(flag for resource in resources for flag in resource.flags)),
         resources=resources,
         replication=view_replicas(view, group),
-        copies=view_instances(view, group),
+        instances=view_instances(view, group),
         properties={
             **values,
             "required_proof": required_proof_level(view, group),
@@ -266,7 +266,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
     )
 
 
-def view_instances(view: ClusterView, group: str) -> CloneView | None:
+def view_instances(view: ClusterView, group: str) -> ClonedGroupView | None:
     """Return the instances of a cloned group, or None if the group is not cloned."""
     if not (spec := view.groups[group].record).is_cloned:
         return None
@@ -279,7 +279,7 @@ def view_instances(view: ClusterView, group: str) -> CloneView | None:
         )
         for one in found.nodes
     )
-    return CloneView(place=found.location, working=len(found.working), wanted=found.wanted, nodes=nodes)
+    return ClonedGroupView(place=found.location, working=len(found.working), wanted=found.wanted, nodes=nodes)
 
 
 def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:

@@ -19,14 +19,14 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.schema.networks import NodePaths, PathMatrix, PathView, ReceivedHeartbeat
+from quorate.schema.networks import HeartbeatPathMatrix, HeartbeatPathView, NodeHeartbeatPaths, ReceivedHeartbeat
 
 
-def local_heartbeat_paths(context: Context) -> NodePaths:
+def local_heartbeat_paths(context: Context) -> NodeHeartbeatPaths:
     """Return this node's heartbeat statistics for each peer and network."""
     nodes = context.view.nodes
     shown = tuple(_path(context.view, context.node, path) for path in context.paths() if path.node in nodes)
-    return NodePaths(node=context.node, paths=shown)
+    return NodeHeartbeatPaths(node=context.node, paths=shown)
 
 
 def running_peers(context: Context) -> tuple[NodeSpec, ...]:
@@ -35,7 +35,7 @@ def running_peers(context: Context) -> tuple[NodeSpec, ...]:
     return tuple(k.record for n, k in sorted(context.view.nodes.items()) if n in up and n != context.node)
 
 
-def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
+def path_matrix(context: Context, reported: Iterable[NodeHeartbeatPaths]) -> HeartbeatPathMatrix:
     """Return the heartbeat connectivity between all nodes that are up, for each network.
 
     `reported` contains the responses of other nodes. The paths of nodes that did not respond come from the store.
@@ -48,12 +48,12 @@ def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
             paths += _recorded_paths(view, node.node)
     up = {node_name(view, node): node for node in view.authority.up()}
     shown = sorted((p for p in paths if p.sender in up), key=lambda p: (p.network, up.get(p.hearer, 0), up[p.sender]))
-    return PathMatrix(as_of=cache_freshness(context), paths=tuple(shown))
+    return HeartbeatPathMatrix(as_of=cache_freshness(context), paths=tuple(shown))
 
 
-def _path(view: ClusterView, receiver: int, path: PathState) -> PathView:
+def _path(view: ClusterView, receiver: int, path: PathState) -> HeartbeatPathView:
     distance, pace = _heartbeat_interval(view, receiver, path.node)
-    return PathView(
+    return HeartbeatPathView(
         distance=distance,
         heartbeat_ms=round(pace.heartbeat_s * 1000),
         silence_limit_ms=round(pace.suspicion_s * 1000),
@@ -79,7 +79,7 @@ def _heartbeat_interval(view: ClusterView, one: int, other: int) -> tuple[Locali
     return distance, settings.timings(distance).pace
 
 
-def _recorded_paths(view: ClusterView, receiver: int) -> list[PathView]:
+def _recorded_paths(view: ClusterView, receiver: int) -> list[HeartbeatPathView]:
     known, member = view.paths.get(receiver), view.authority.members.get(receiver)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return []

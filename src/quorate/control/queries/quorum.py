@@ -29,7 +29,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID, ForcedQuorum
 from quorate.model.text.formatting import join_names
-from quorate.schema.quorum import LossResponse, QuorumView, VoterView
+from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse, VoterView
 
 QUORUM_MODEL_NUMBERS: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
 """The number that Windows Server failover clusters use for each quorum model (QU-31)."""
@@ -163,7 +163,7 @@ def _light_pair(view: ClusterView) -> list[str]:
     return [f"If one node is lost, the other node continues alone. {first}"]
 
 
-def check_voter_loss(context: Context, without: tuple[str, ...]) -> LossResponse:
+def check_voter_loss(context: Context, without: tuple[str, ...]) -> QuorumWhatIfResponse:
     """Check whether the cluster would keep its quorum without these voters. Nothing is changed (QU-15).
 
     Raises Refused if a name is unknown.
@@ -182,4 +182,4 @@ def check_voter_loss(context: Context, without: tuple[str, ...]) -> LossResponse
     if problems:
         raise Refused(problems)
     holds = keeps_quorum_without(view, lost)
-    return LossResponse(without=without, answer=0 if holds else 1, quorum="kept" if holds else "lost")
+    return QuorumWhatIfResponse(without=without, answer=0 if holds else 1, quorum="kept" if holds else "lost")

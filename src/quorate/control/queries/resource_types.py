@@ -76,7 +76,7 @@ def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
 def _property_view(definition: PropertyDefinition) -> TypePropertyView:
     return TypePropertyView(
         name=definition.name,
-        words=definition.words,
+        description=definition.words,
         kind=definition.kind.value,
         required=definition.required and definition.only_with is None,
         default=definition.default,

@@ -12,15 +12,15 @@ from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.report import build_report
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.problems import Problem, Refused, error
-from quorate.schema.networks import PathView
-from quorate.schema.validation import MachineFacts, MeasuredPath, ValidationReport
+from quorate.schema.networks import HeartbeatPathView
+from quorate.schema.validation import MachineInventory, NetworkMeasurement, ValidationReport
 
 
 def validation_report(
     context: ReadContext,
-    responses: Mapping[str, MachineFacts | None],
+    responses: Mapping[str, MachineInventory | None],
     clocks_s: Mapping[str, float],
-    paths: Iterable[PathView],
+    paths: Iterable[HeartbeatPathView],
     at: str,
 ) -> ValidationReport:
     """Build the validation report of a running cluster. Raises Refused if this node has not read the store yet.
@@ -54,8 +54,8 @@ def join_problems_by_machine(
     return {name: tuple(validate_join_request(view, cluster, request, now_s)) for name, request in machines.items()}
 
 
-def _measured_path(path: PathView) -> MeasuredPath:
-    return MeasuredPath(
+def _measured_path(path: HeartbeatPathView) -> NetworkMeasurement:
+    return NetworkMeasurement(
         sender=path.sender,
         receiver=path.hearer,
         network=path.network,

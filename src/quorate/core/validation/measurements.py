@@ -9,10 +9,10 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, has_errors
 from quorate.schema.validation import (
     CheckResult,
-    LockTrial,
-    MachineFacts,
-    MeasuredPath,
-    ReservationTrial,
+    LockTestResult,
+    MachineInventory,
+    NetworkMeasurement,
+    ReservationTestResult,
     ValidationCheck,
 )
 
@@ -20,7 +20,7 @@ from quorate.schema.validation import (
 class Measurements(LocalValue):
     """The data that `quorate validate` has collected on and between machines. Mappings are keyed by machine name."""
 
-    machines: Mapping[str, MachineFacts]
+    machines: Mapping[str, MachineInventory]
     """The data collected from each machine that has responded."""
     unreachable: Mapping[str, str] = {}
     """The machines that have not responded, each with the reason."""
@@ -28,12 +28,12 @@ class Measurements(LocalValue):
     """By how many seconds the clock of each machine is ahead of that of the calling machine."""
     names: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
     """For each machine: the addresses to which it resolves the host names of all machines."""
-    paths: tuple[MeasuredPath, ...] = ()
+    paths: tuple[NetworkMeasurement, ...] = ()
     """The measured network paths between machines. Empty if only one machine is checked."""
-    locks: Mapping[str, Mapping[str, LockTrial]] = {}
+    locks: Mapping[str, Mapping[str, LockTestResult]] = {}
     """For each machine and shared directory: the result of its attempt to take the lock that the first machine
     holds."""
-    reservations: Mapping[str, Mapping[str, ReservationTrial]] | None = None
+    reservations: Mapping[str, Mapping[str, ReservationTestResult]] | None = None
     """For each machine and shared disk: the result of its attempt to reserve it. None if no attempt was made."""
     storage: Mapping[str, str] = {}
     """The shared directories and disks that all machines outside a cluster must check. For the quorum disk of a

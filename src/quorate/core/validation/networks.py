@@ -17,7 +17,7 @@ from quorate.core.validation.measurements import Measurements, build_check_resul
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.text.formatting import pluralize
-from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath, ValidationCheck
+from quorate.schema.validation import MachineAddress, MachineInventory, NetworkMeasurement, ValidationCheck
 
 MAX_PACKET_LOSS: Final = 0.02
 """The fraction of packets that may be lost on a path without a warning."""
@@ -28,7 +28,7 @@ def _subnet(address: MachineAddress) -> str:
     return str(interface.network) if interface.network.num_addresses > 1 else ""
 
 
-def common_networks(machines: Mapping[str, MachineFacts]) -> dict[str, dict[str, str]]:
+def common_networks(machines: Mapping[str, MachineInventory]) -> dict[str, dict[str, str]]:
     """Return the subnets in which several machines have an address, with the address of each of these machines.
 
     If two machines have the same address in a subnet, this subnet is a separate network inside each machine.
@@ -99,7 +99,7 @@ def _local_address_problems(measured: Measurements) -> list[Problem]:
     return problems
 
 
-def _works(path: MeasuredPath) -> bool:
+def _works(path: NetworkMeasurement) -> bool:
     return path.received > 0 and not path.blocked_ports
 
 
@@ -108,7 +108,7 @@ def _blocked_ports(measured: Measurements) -> list[Problem]:
     if measured.has_only_nodes:
         return []
     connected = {(path.sender, path.receiver) for path in measured.paths if _works(path)}
-    networks: defaultdict[str, list[MeasuredPath]] = defaultdict(list)
+    networks: defaultdict[str, list[NetworkMeasurement]] = defaultdict(list)
     for path in measured.paths:
         networks[path.network].append(path)
     problems: list[Problem] = []
@@ -123,7 +123,7 @@ def _blocked_ports(measured: Measurements) -> list[Problem]:
 
 
 def _blocked_port_problems(
-    network: str, paths: Iterable[MeasuredPath], connected: AbstractSet[tuple[str, str]]
+    network: str, paths: Iterable[NetworkMeasurement], connected: AbstractSet[tuple[str, str]]
 ) -> list[Problem]:
     senders: defaultdict[tuple[str, tuple[str, ...], bool], list[str]] = defaultdict(list)
     for path in paths:
@@ -144,7 +144,7 @@ def _blocked_port_problems(
     return problems
 
 
-def _path_quality_problems(paths: Iterable[MeasuredPath]) -> list[Problem]:
+def _path_quality_problems(paths: Iterable[NetworkMeasurement]) -> list[Problem]:
     problems: list[Problem] = []
     limit_us = round(PROFILES["default"].store_heartbeat_s * 1e6)
     for path in paths:

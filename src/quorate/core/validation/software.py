@@ -11,7 +11,7 @@ from quorate.core.validation.measurements import Measurements, build_check_resul
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.text.formatting import pluralize
-from quorate.schema.validation import MachineFacts, ValidationCheck
+from quorate.schema.validation import MachineInventory, ValidationCheck
 
 _SSH_REMEDIES: Final = {
     "Host key verification failed": "log in once by hand, and check the key of the machine",
@@ -81,7 +81,7 @@ def check_software(measured: Measurements) -> ValidationCheck:
     return build_check_result("software", ", ".join(found), [*problems, *_missing_programs(measured)])
 
 
-def _machines_by_version(measured: Measurements, version: Callable[[MachineFacts], str]) -> dict[str, list[str]]:
+def _machines_by_version(measured: Measurements, version: Callable[[MachineInventory], str]) -> dict[str, list[str]]:
     found: defaultdict[str, list[str]] = defaultdict(list)
     for machine, facts in measured.machines.items():
         found[version(facts) or "missing"].append(machine)

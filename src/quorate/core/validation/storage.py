@@ -9,7 +9,7 @@ from quorate.core.quorum.member_health import SLOW_FSYNC_MS
 from quorate.core.validation.measurements import Measurements, build_check_result, join_names, machine_location
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
-from quorate.schema.validation import MachineFacts, ValidationCheck
+from quorate.schema.validation import MachineInventory, ValidationCheck
 
 NO_DISK_REASON: Final = "it has no such disk, or is a node of a cluster"
 """The reason for not testing a disk that a machine does not report."""
@@ -45,7 +45,7 @@ def _path_problems(measured: Measurements) -> list[Problem]:
     return found
 
 
-def unused_disks(machines: Iterable[MachineFacts]) -> tuple[str, ...]:
+def unused_disks(machines: Iterable[MachineInventory]) -> tuple[str, ...]:
     """Return the disks that all machines have, and that none of them uses."""
     unused = [{disk for disk, use in facts.disks.items() if not use} for facts in machines]
     return tuple(sorted(set.intersection(*unused))) if unused else ()

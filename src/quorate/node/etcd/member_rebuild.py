@@ -115,9 +115,9 @@ class MemberRebuildTask:
         await in_thread(importlib.import_module, "quorate.control.nodes.rebuild_member")
         from quorate.control.execution import executor
         from quorate.control.nodes.rebuild_member import rebuild_etcd_member
-        from quorate.schema.nodes import RebuildRequest
+        from quorate.schema.nodes import RebuildMemberRequest
 
-        name, request = self._view.nodes[self._context.node].record.name, RebuildRequest(force=True)
+        name, request = self._view.nodes[self._context.node].record.name, RebuildMemberRequest(force=True)
         change_context = executor.new_change_context(self._api, name, self._problem)
         try:
             await executor.execute(

@@ -37,9 +37,9 @@ from quorate.node.validation.probes import send_probes
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
-from quorate.schema.probes import ProbePlan, SentProbes
+from quorate.schema.probes import MachineProbeResults, ProbePlan
 from quorate.schema.support import MachineDescription
-from quorate.schema.validation import MachineFacts
+from quorate.schema.validation import MachineInventory
 
 if TYPE_CHECKING:
     from quorate.control.events.stream import EventBus
@@ -144,7 +144,7 @@ class ApiContext:
         claimed = await quorum_disk_conflicts(self.store, path) if kind == "block_device" else ()
         return claimed or await quorum_storage_problems(kind, path, timeout_s=STORAGE_CHECK_TIMEOUT_S)
 
-    async def machine_facts(self, wait_s: float) -> MachineFacts:
+    async def machine_facts(self, wait_s: float) -> MachineInventory:
         """Collect this machine's facts for cluster validation, including etcd's mean fsync time."""
         statuses = await collect_facts(self._context.file_paths)
         times = await self._sync_times(wait_s)
@@ -152,14 +152,14 @@ class ApiContext:
         sync_ms = round(1000 * times[0] / times[1], 3) if times is not None and times[1] else -1.0
         return replace(statuses, cluster=cluster, sync_ms=sync_ms, wall_time_s=self.wall_time_s())
 
-    async def send_probes(self, plan: ProbePlan) -> SentProbes:
+    async def send_probes(self, plan: ProbePlan) -> MachineProbeResults:
         """Send probe packets to machines that want to join, and resolve their names."""
         with contextlib.suppress(ValueError, LookupError, OverflowError, struct.error):  # the plan is invalid
             sent, names = await asyncio.gather(
                 send_probes(plan, mtu_by_address()), resolve_host_names(target.host_name for target in plan.machines)
             )
             return replace(sent, names=names)
-        return SentProbes()
+        return MachineProbeResults()
 
     async def _sync_times(self, wait_s: float) -> tuple[float, int] | None:
         """Return etcd's total fsync time and count. Retry for up to `wait_s`, because each request times out fast."""

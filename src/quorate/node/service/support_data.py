@@ -33,9 +33,9 @@ from quorate.ports.worker import Worker
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
 from quorate.schema.support import (
+    LogChunk,
     LogFile,
     LogLine,
-    LogPart,
     LogRequest,
     MachineDescription,
     ResourceLog,
@@ -87,7 +87,7 @@ class SupportDataCollector:
         diagnostics, logs = await in_thread(lambda: (reader.diagnostics(), tuple(reader.logs())))
         return MachineDescription(node=node, time_s=time_s, facts=diagnostics, logs=logs)
 
-    async def read_log(self, request: LogRequest) -> LogPart:
+    async def read_log(self, request: LogRequest) -> LogChunk:
         """Return the chunk of a log that ends at offset `request.end`. Raises Refused if there is no such log."""
         return await self._worker.run(self._reader().read_log, request)
 
@@ -138,7 +138,7 @@ class _Reader(LocalValue):
         if _own_journal(now_us, 1):
             yield LogFile(name=JOURNAL_LOG_NAME, size_bytes=now_us)
 
-    def read_log(self, request: LogRequest) -> LogPart:
+    def read_log(self, request: LogRequest) -> LogChunk:
         if request.name not in {log.name for log in self.logs()}:
             raise Refused([error("log_unknown", where="name", name=quote_name(request.name))])
         if request.name == JOURNAL_LOG_NAME:
@@ -157,9 +157,9 @@ class _Reader(LocalValue):
             start, text = start + first, text[first:]
         return self._part(start, text.decode(errors="replace"))
 
-    def _part(self, start: int, text: str) -> LogPart:
+    def _part(self, start: int, text: str) -> LogChunk:
         clean = mask_secrets(text, self._secrets())
-        return LogPart(start=start, text=gzip.compress(clean.encode()))
+        return LogChunk(start=start, text=gzip.compress(clean.encode()))
 
     def _secrets(self) -> SecretMask:
         """Return the mask for all secret values of the cluster that this node can read. For administrators only."""

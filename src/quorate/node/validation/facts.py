@@ -29,7 +29,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.etcd.release_check import check_etcd
 from quorate.runtime.threads import in_thread
-from quorate.schema.validation import MachineAddress, MachineFacts
+from quorate.schema.validation import MachineAddress, MachineInventory
 
 OPTIONAL_PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
 """Programs that only some resource types need."""
@@ -43,7 +43,7 @@ _TIMEX_BYTES: Final = 512
 """More than the size of `struct timex`."""
 
 
-async def collect_facts(file_paths: FilePaths) -> MachineFacts:
+async def collect_facts(file_paths: FilePaths) -> MachineInventory:
     """Collect this machine's software versions, clock state, names and addresses. Takes about half a second."""
     host_name = socket.gethostname()
     addresses, resolved, facts = await asyncio.gather(
@@ -53,11 +53,11 @@ async def collect_facts(file_paths: FilePaths) -> MachineFacts:
     return replace(facts, addresses=addresses, own_name_addresses=own_name_addresses, wall_time_s=wall_time_s())
 
 
-def _read_facts(file_paths: FilePaths, host_name: str) -> MachineFacts:
+def _read_facts(file_paths: FilePaths, host_name: str) -> MachineInventory:
     from importlib import metadata  # it imports 30 modules, which the daemon rarely needs
 
     etcd, problems = _software(file_paths)
-    return MachineFacts(
+    return MachineInventory(
         host_name=host_name,
         cluster=_cluster(file_paths),
         quorate=metadata.version("quorate"),

@@ -23,8 +23,8 @@ from quorate.node.validation.session import RESPONSE_TIMEOUT_S, MachineUnreachab
 from quorate.node.validation.shared_disks import reservation_keys
 from quorate.node.validation.shared_locks import LockTest
 from quorate.ports.quorum_storage import StorageLost
-from quorate.schema.probes import JoiningResponse, ProbePlan, SentProbes, Target
-from quorate.schema.validation import MachineFacts, MeasuredPath
+from quorate.schema.probes import JoinValidationResponse, MachineProbeResults, ProbePlan, ProbeTarget
+from quorate.schema.validation import MachineInventory, NetworkMeasurement
 
 T = TypeVar("T")
 
@@ -32,7 +32,7 @@ T = TypeVar("T")
 class _Machine(LocalValue):
     name: str
     session: ValidationSession
-    facts: MachineFacts
+    facts: MachineInventory
     ahead_s: float
 
 
@@ -62,7 +62,7 @@ async def measure_machines(
     async def begin(name: str) -> _Machine:
         session = await openings[name]
         sessions.append(session)
-        facts = await session.receive(MachineFacts)
+        facts = await session.receive(MachineInventory)
         return _Machine(name, session, facts, facts.wall_time_s - wall_time_s())
 
     try:
@@ -111,7 +111,7 @@ async def _measure_paths(
     secret: str,
     reserves: bool,
     cluster: RunningCluster | None,
-) -> tuple[Measurements, JoiningResponse | None]:
+) -> tuple[Measurements, JoinValidationResponse | None]:
     """Have the machines probe each other, and test the locks and reservations of shared storage.
 
     Return the measurements, and the response of the running cluster, if there is one.
@@ -132,7 +132,9 @@ async def _measure_paths(
     listening = await _gather_responses(
         {name: machine.session.request(ListeningMessage, plans[name]) for name, machine in free.items()}, unreachable
     )
-    sending = _gather_responses({name: free[name].session.request(SentProbes) for name in listening}, unreachable)
+    sending = _gather_responses(
+        {name: free[name].session.request(MachineProbeResults) for name in listening}, unreachable
+    )
     response = None
     if cluster is not None:
         sent, response = await asyncio.gather(sending, cluster.check(plan, {name: facts[name] for name in free}))
@@ -154,15 +156,15 @@ async def _measure_paths(
 
 def _target(
     name: str,
-    facts: MachineFacts,
+    facts: MachineInventory,
     networks: Mapping[str, Mapping[str, str]],
     settings: Settings,
     cluster: RunningCluster | None,
-) -> Target:
+) -> ProbeTarget:
     addresses = {network: addresses[name] for network, addresses in networks.items() if name in addresses}
     if cluster is not None and name in cluster.nodes:
         return cluster.target(name, addresses, settings)
-    return Target(
+    return ProbeTarget(
         host_name=facts.host_name,
         addresses=addresses,
         udp_port=settings.heartbeat_port,
@@ -171,14 +173,17 @@ def _target(
 
 
 def _paths(
-    names: Sequence[str], plan: ProbePlan, sent: Mapping[str, SentProbes], heard: Mapping[str, ReceivedProbesReport]
-) -> list[MeasuredPath]:
+    names: Sequence[str],
+    plan: ProbePlan,
+    sent: Mapping[str, MachineProbeResults],
+    heard: Mapping[str, ReceivedProbesReport],
+) -> list[NetworkMeasurement]:
     arrived = {
         (names[probe.sender], receiver, probe.network): (probe.small, probe.large)
         for receiver, probes in heard.items()
         for probe in probes.probes
     }
-    found: list[MeasuredPath] = []
+    found: list[NetworkMeasurement] = []
     for sender, probes in sent.items():
         for probe in probes.probes:
             receiver, target = names[probe.receiver], plan.machines[probe.receiver]
@@ -189,7 +194,7 @@ def _paths(
             else:
                 small, large = arrived.get((sender, receiver, probe.network), (0, 0))
             found.append(
-                MeasuredPath(
+                NetworkMeasurement(
                     sender=sender,
                     receiver=receiver,
                     network=probe.network,

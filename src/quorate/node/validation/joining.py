@@ -16,8 +16,8 @@ from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.node.config.settings import Settings
 from quorate.runtime.threads import in_thread
 from quorate.schema.objects import ClusterStatus
-from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, Target
-from quorate.schema.validation import MachineFacts, ValidationReport
+from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse, ProbePlan, ProbeTarget
+from quorate.schema.validation import MachineInventory, ValidationReport
 
 HEARTBEAT_NETWORK_ROLES: Final = ("cluster", "both")
 """The roles of networks on which nodes send heartbeats."""
@@ -31,11 +31,11 @@ class RunningCluster(LocalValue, dict=True):
     """The validation report of the existing nodes."""
     permit: str
     """The hex token that authorizes probe packets, so that the nodes' sentinels reply to them."""
-    send: Callable[[JoiningCheck], JoiningResponse]
+    send: Callable[[JoinValidationRequest], JoinValidationResponse]
     """Sends the request to the cluster. It blocks, and raises the client's errors."""
 
     @cached_property
-    def nodes(self) -> dict[str, MachineFacts]:
+    def nodes(self) -> dict[str, MachineInventory]:
         """The facts of each node that has responded, with only the addresses that carry heartbeats."""
         carrying = {network.name for network in self.status.networks if network.role in HEARTBEAT_NETWORK_ROLES}
         used = {
@@ -51,13 +51,13 @@ class RunningCluster(LocalValue, dict=True):
             if machine.facts is not None
         }
 
-    def target(self, name: str, addresses: Mapping[str, str], settings: Settings) -> Target:
+    def target(self, name: str, addresses: Mapping[str, str], settings: Settings) -> ProbeTarget:
         """Return the addresses and ports at which to probe an existing node.
 
         Its etcd ports are closed to non-members.
         """
         api_port = next(node.api_port for node in self.status.nodes if node.name == name)
-        return Target(
+        return ProbeTarget(
             host_name=self.nodes[name].host_name,
             addresses=dict(addresses),
             udp_port=settings.heartbeat_port,
@@ -65,12 +65,12 @@ class RunningCluster(LocalValue, dict=True):
             permit=self.permit,
         )
 
-    async def check(self, plan: ProbePlan, machines: Mapping[str, MachineFacts]) -> JoiningResponse:
+    async def check(self, plan: ProbePlan, machines: Mapping[str, MachineInventory]) -> JoinValidationResponse:
         """Have the cluster's nodes probe the prospective nodes, and check whether it would admit them."""
         requests = {name: self._request(facts) for name, facts in machines.items()}
-        return await in_thread(self.send, JoiningCheck(plan=plan, machines=requests))
+        return await in_thread(self.send, JoinValidationRequest(plan=plan, machines=requests))
 
-    def _request(self, facts: MachineFacts) -> EnrolmentRequest:
+    def _request(self, facts: MachineInventory) -> EnrolmentRequest:
         return EnrolmentRequest(
             secret="",
             certificate_request="",
@@ -87,7 +87,7 @@ class RunningCluster(LocalValue, dict=True):
         )
 
     def merge_measurements(
-        self, measured: Measurements, joining: Iterable[str], response: JoiningResponse | None
+        self, measured: Measurements, joining: Iterable[str], response: JoinValidationResponse | None
     ) -> Measurements:
         """Merge the measurements of the prospective nodes with those of the cluster's existing nodes."""
         known = {machine.name: machine for machine in self.report.machines}
@@ -109,7 +109,7 @@ class RunningCluster(LocalValue, dict=True):
         )
 
 
-def _address_in(prefixes: Iterable[str], facts: MachineFacts) -> str:
+def _address_in(prefixes: Iterable[str], facts: MachineInventory) -> str:
     for one in facts.addresses:
         interface = f"{one.address}/{one.prefix_length}"
         if str(ipaddress.ip_interface(interface).network) in prefixes:

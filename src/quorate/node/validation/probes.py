@@ -23,7 +23,7 @@ from typing import Final, cast
 from quorate.node.validation.protocol import ReceivedProbeCount, ReceivedProbesReport
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
-from quorate.schema.probes import ProbePlan, SentProbe, SentProbes
+from quorate.schema.probes import MachineProbeResults, NetworkProbeResult, ProbePlan
 
 SMALL_PACKET_COUNT: Final = 50
 LARGE_PACKET_COUNT: Final = 5
@@ -110,13 +110,13 @@ async def _close_connection(_: asyncio.StreamReader, writer: asyncio.StreamWrite
     writer.close()
 
 
-async def send_probes(plan: ProbePlan, mtu_of: Mapping[str, int]) -> SentProbes:
+async def send_probes(plan: ProbePlan, mtu_of: Mapping[str, int]) -> MachineProbeResults:
     """Probe all other machines over all common networks. This takes about two seconds.
 
     `mtu_of` has the MTU for each of this machine's addresses.
     """
     own = plan.machines[plan.own]
-    return SentProbes(
+    return MachineProbeResults(
         probes=tuple(
             await asyncio.gather(
                 *(
@@ -130,7 +130,9 @@ async def send_probes(plan: ProbePlan, mtu_of: Mapping[str, int]) -> SentProbes:
     )
 
 
-async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of: Mapping[str, int]) -> SentProbe:
+async def _probe(
+    plan: ProbePlan, receiver: int, network: str, own: str, mtu_of: Mapping[str, int]
+) -> NetworkProbeResult:
     target = plan.machines[receiver]
     address, permit = target.addresses[network], bytes.fromhex(target.permit)
     size = min(mtu_of.get(own, 0), MAX_PACKET_BYTES)
@@ -142,7 +144,7 @@ async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of:
         asyncio.gather(*(_is_blocked(own, address, port) for port in target.tcp_ports)),
     )
     small = [trip_us for count, trip_us in trips_us.items() if count < SMALL_PACKET_COUNT]
-    return SentProbe(
+    return NetworkProbeResult(
         receiver=receiver,
         network=network,
         sent=SMALL_PACKET_COUNT,

@@ -18,13 +18,13 @@ from quorate.node.validation.shared_disks import ReservationTest, disk_busy_reas
 from quorate.node.validation.shared_locks import LockTest
 from quorate.runtime.threads import in_thread
 from quorate.schema.probes import ProbePlan
-from quorate.schema.validation import MachineFacts
+from quorate.schema.validation import MachineInventory
 
 IDLE_TIMEOUT_S: Final = 60.0
 """The responder stops listening if the initiating machine sends nothing for this long."""
 
 
-async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineFacts:
+async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineInventory:
     """Collect this machine's facts for `quorate validate`.
 
     If it is not a node yet, also test its ports, its fsync latency, and the shared directories and disks in `storage`.

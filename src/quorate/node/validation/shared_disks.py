@@ -17,7 +17,7 @@ from quorate.adapters.quorum_storage.block_device import RENEWAL_COUNTER_MODULUS
 from quorate.adapters.scsi.commands import ReservationConflict, ScsiError
 from quorate.adapters.scsi.disks import Disk, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
-from quorate.schema.validation import ReservationTrial
+from quorate.schema.validation import ReservationTestResult
 
 SCSI_COMMAND_TIMEOUT_S: Final = 5.0
 """The timeout of a SCSI command."""
@@ -84,11 +84,11 @@ class ReservationTest:
             with contextlib.suppress(OSError):  # the disk has come into use meanwhile
                 self._open[disk] = open_disk(disk)
 
-    def hold(self) -> dict[str, ReservationTrial]:
+    def hold(self) -> dict[str, ReservationTestResult]:
         """Reserve the disks for the test. Return the outcome for each disk that was reserved."""
         return self._for_each(self._hold)
 
-    def try_reserve(self) -> dict[str, ReservationTrial]:
+    def try_reserve(self) -> dict[str, ReservationTestResult]:
         """Try to reserve the disks that another machine has reserved for the test. Return the outcome for each."""
         return self._for_each(self._attempt)
 
@@ -100,18 +100,18 @@ class ReservationTest:
             disk.close()
         self._open.clear()
 
-    def _for_each(self, trial: Callable[[SharedDisk], ReservationTrial]) -> dict[str, ReservationTrial]:
-        found: dict[str, ReservationTrial] = {}
+    def _for_each(self, trial: Callable[[SharedDisk], ReservationTestResult]) -> dict[str, ReservationTestResult]:
+        found: dict[str, ReservationTestResult] = {}
         for name, disk in self._open.items():
             with contextlib.suppress(OSError, ScsiError):
                 found[name] = trial(SharedDisk(disk))
         return found
 
-    def _hold(self, disk: SharedDisk) -> ReservationTrial:
+    def _hold(self, disk: SharedDisk) -> ReservationTestResult:
         disk.take(self._own_key, 0)
         return "held"
 
-    def _attempt(self, disk: SharedDisk) -> ReservationTrial:
+    def _attempt(self, disk: SharedDisk) -> ReservationTestResult:
         if disk.reservation().key != self._first_key:
             return "not_seen"
         path = disk.working_path()

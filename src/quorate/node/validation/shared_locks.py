@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage.directory import try_lock
-from quorate.schema.validation import LockTrial
+from quorate.schema.validation import LockTestResult
 
 LOCK_FILE_PREFIX: Final = ".quorate-validation-"
 
@@ -34,7 +34,7 @@ class LockTest:
                 self._held.append(descriptor)
                 try_lock(descriptor)
 
-    def try_acquire(self) -> dict[str, LockTrial]:
+    def try_acquire(self) -> dict[str, LockTestResult]:
         """Try to take the locks that another machine holds, and return the outcome for each."""
         return {path: _attempt(file) for path, file in self._files.items() if file.parent.is_dir()}
 
@@ -49,7 +49,7 @@ class LockTest:
         self._held.clear()
 
 
-def _attempt(file: Path) -> LockTrial:
+def _attempt(file: Path) -> LockTestResult:
     try:
         descriptor = os.open(file, os.O_RDWR | os.O_CLOEXEC)
     except FileNotFoundError:

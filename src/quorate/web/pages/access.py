@@ -11,7 +11,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error, quote_name
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.model.text.amounts import format_amount, parse_amount
-from quorate.schema.fencing import FenceChange, FenceDeviceView, NewFenceDevice
+from quorate.schema.fencing import FenceDeviceChange, FenceDeviceView, NewFenceDevice
 from quorate.schema.users import PasswordRequest
 from quorate.web.pages.alerts import STORED_SECRET_HINT
 from quorate.web.pages.dialog import Dialog, Field, Form
@@ -160,7 +160,7 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
             *_changed(wanted, current),
             *_options("--set", dict.fromkeys(removed, "")),
         ),
-        body=FenceChange(
+        body=FenceDeviceChange(
             parameters={**dict.fromkeys(removed), **wanted.parameters},
             secrets=dict(wanted.secrets),
             agent=wanted.agent,

@@ -70,10 +70,10 @@ def _row(summary: ClusterSummary, alert: AlertView) -> AlertRow:
 
 def new_receiver_dialog(here: str, form: Form) -> Dialog:
     """Return the dialog that creates an alert receiver."""
-    wanted = _from_form(form, NewAlertReceiver(name=form.get("name", "").strip(), way="mail"))
+    wanted = _from_form(form, NewAlertReceiver(name=form.get("name", "").strip(), mode="mail"))
     target = wanted.target or ("-" if "url" in wanted.secrets else "TARGET")
-    options = _options(wanted, NewAlertReceiver(name="", way=wanted.way, target=wanted.target))
-    argv = ("quorate", "alert", "create", wanted.name or "NAME", f"--{wanted.way}", target, *options)
+    options = _options(wanted, NewAlertReceiver(name="", mode=wanted.mode, target=wanted.target))
+    argv = ("quorate", "alert", "create", wanted.name or "NAME", f"--{wanted.mode}", target, *options)
     return Dialog(
         title="Add a receiver of alerts",
         name="",
@@ -109,10 +109,10 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
 
 
 def _from_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
-    way = next((one for one, _ in _MODES if one == form.get("way")), current.way)
+    way = next((one for one, _ in _MODES if one == form.get("way")), current.mode)
     return replace(
         current,
-        way=way,
+        mode=way,
         severity=next((one for one, _ in _SEVERITIES if one == form.get("severity")), current.severity),
         secrets={name: form[name] for name, _ in _SECRETS[way] if form.get(name)},
         **{name: form.get(name, getattr(current, name)).strip() for name in ("target", "server", "user")},
@@ -130,7 +130,7 @@ def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[st
 
 def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[Field, ...]:
     """`stored` holds the names of the secrets that are already set."""
-    way, server_hint = wanted.way, "HOST:PORT; empty: that of the node that sends the alert"
+    way, server_hint = wanted.mode, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (
         Field("way", "Gets messages by", way, _MODES),

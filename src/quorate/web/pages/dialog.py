@@ -15,7 +15,7 @@ from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import pluralize
 from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, Action, ObjectKind, action_path, command_line
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.schema.changes import ChangeRequest, SeveralChanges
+from quorate.schema.changes import BatchRequest, ChangeRequest
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
 from quorate.web.pages.settings import (
     ValueChanges,
@@ -194,7 +194,7 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
         path="/v1/changes",
         back="/groups",
         command="\n".join(command_line("groups", name, verb, action, given) for name, given in forms.items()),
-        body=SeveralChanges(changes=requests, title=title.replace("{}", pluralize(len(names), "group"))),
+        body=BatchRequest(changes=requests, title=title.replace("{}", pluralize(len(names), "group"))),
         fields=() if is_back else one.fields,
         kept={"group": ",".join(names)} | ({"to": ",".join(nodes)} if is_back else {}),
         undo=_path_back(owners) if verb == "move" else opposite,
@@ -257,7 +257,7 @@ def setting_field(kind: str, known: PropertyView, text: str) -> Field:
         label(known.name),
         text,
         (("", "default"), *((value, value) for value in choices)) if choices else (),
-        "; ".join(filter(None, (known.words, limits, default and f"default: {default}"))),
+        "; ".join(filter(None, (known.description, limits, default and f"default: {default}"))),
         named,
         is_long=known.name == "health_check",
         section=section_of(known.name),

@@ -78,9 +78,9 @@ def _row(summary: ClusterSummary, one: DrillView) -> DrillRow:
         what=f"{one.kind} {one.target}",
         author=one.author or "the schedule",
         sign=_ICONS[one.state],
-        result=capitalize_sentence(one.sentence),
+        result=capitalize_sentence(one.summary),
         recovery=format_duration_ms(round(1000 * one.duration_s)) if one.duration_s else "",
-        groups=", ".join(f"{group.group} {format_duration_ms(group.away_ms)}" for group in one.groups),
+        groups=", ".join(f"{group.group} {format_duration_ms(group.downtime_ms)}" for group in one.groups),
         is_active=one.state in ACTIVE_DRILL_STATES,
     )
 

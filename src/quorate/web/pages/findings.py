@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
 from quorate.model.text.formatting import capitalize_sentence, join_names
-from quorate.schema.can_run import CanRunResponse, CheckView
+from quorate.schema.can_run import PreflightCheckView, ResourcePreflightResponse
 
 
 class Finding(LocalValue):
@@ -21,7 +21,7 @@ class Finding(LocalValue):
 class Findings(LocalValue):
     """The results of the preflight checks for all settings of a new service."""
 
-    checks: tuple[CheckView, ...] = ()
+    checks: tuple[PreflightCheckView, ...] = ()
     silent: tuple[str, ...] = ()
     """The nodes that timed out."""
 
@@ -46,14 +46,14 @@ class Findings(LocalValue):
         return " ".join(f"{capitalize_sentence(what)}." for what in wrong)
 
 
-def findings_of(responses: Iterable[CanRunResponse]) -> Findings:
+def findings_of(responses: Iterable[ResourcePreflightResponse]) -> Findings:
     """Combine the preflight responses for all resources of a service."""
     heard = tuple(responses)
-    silent = dict.fromkeys(node for response in heard for node in response.silent)
+    silent = dict.fromkeys(node for response in heard for node in response.unreachable)
     checks = tuple(check for answer in heard for check in answer.checks if check.passed_on or check.failed_on)
     return Findings(checks, tuple(silent))
 
 
-def _finding(check: CheckView) -> Finding:
+def _finding(check: PreflightCheckView) -> Finding:
     can_exclude = bool(check.passed_on) and not check.is_shared
     return Finding(check.what, passed=False, lacking=check.failed_on if can_exclude else ())

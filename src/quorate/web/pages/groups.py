@@ -25,7 +25,14 @@ from quorate.schema.dependencies import DependencyView, GroupDependencies
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
-from quorate.schema.objects import CloneInstanceView, GroupView, NodeView, PlacesList, ReplicationView, ResourceView
+from quorate.schema.objects import (
+    CloneInstanceView,
+    GroupView,
+    NodeView,
+    PlacementOptionsList,
+    ReplicationView,
+    ResourceView,
+)
 from quorate.web.pages.pagination import MAX_ROWS
 from quorate.web.pages.problem_panel import LogExcerpt, ProblemPanel, group_panel
 from quorate.web.pages.settings import format_value
@@ -89,7 +96,9 @@ def has_node_columns(summary: ClusterSummary) -> bool:
     return len(summary.status.nodes) <= MAX_COLUMNS and len(summary.status.groups) <= MAX_ROWS
 
 
-def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, shown: str, after: str) -> GroupRows:
+def group_rows(
+    summary: ClusterSummary, places: PlacementOptionsList | None, text: str, shown: str, after: str
+) -> GroupRows:
     """Return the groups whose name, owner, state, address or resource type contains `text`.
 
     `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page starts after the group `after`.
@@ -109,7 +118,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
     # If all groups on this page have been deleted, show the last remaining ones.
     following = [group for group in found if group.name > after] or found[-MAX_ROWS:]
     page = following[:MAX_ROWS]
-    could = {one.group: frozenset(one.could) for one in places.groups} if places is not None else {}
+    could = {one.group: frozenset(one.eligible) for one in places.groups} if places is not None else {}
     rows = tuple(
         GroupRow(
             group.name,
@@ -121,8 +130,8 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
             summary.clock.when(group.since) if group.since else "",
             group.properties.get("priority"),
             group.virtual_ips,
-            location_text(group) if group.copies else "",
-            {one.node: one.state for one in group.copies.nodes} if group.copies else None,
+            location_text(group) if group.instances else "",
+            {one.node: one.state for one in group.instances.nodes} if group.instances else None,
         )
         for group in page
     )
@@ -251,7 +260,7 @@ def group_page(
             )
             for one in sorted(found.nodes, key=lambda one: one.node)
         ),
-        place=location_text(group) if group.copies else "",
+        place=location_text(group) if group.instances else "",
         copies=tuple(
             (
                 one,
@@ -259,7 +268,7 @@ def group_page(
                 if one.state != "offline"
                 else ("off", "none"),
             )
-            for one in (group.copies.nodes if group.copies else ())
+            for one in (group.instances.nodes if group.instances else ())
         ),
         settings=_settings(group, len(summary.status.nodes)),
         history=tuple(recent_activity(summary.clock, changes, incidents.incidents)),

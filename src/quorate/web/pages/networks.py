@@ -8,7 +8,7 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.text.formatting import humanize_identifier, join_names, pluralize
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.schema.networks import PathMatrix, PathView
+from quorate.schema.networks import HeartbeatPathMatrix, HeartbeatPathView
 from quorate.schema.objects import NetworkView
 
 ORDINALS: Final = ("first", "second", "third")
@@ -69,7 +69,7 @@ class NetworksPage(LocalValue):
     path: PathDetails | None
 
 
-def networks_page(summary: ClusterSummary, found: PathMatrix, params: Mapping[str, str]) -> NetworksPage:
+def networks_page(summary: ClusterSummary, found: HeartbeatPathMatrix, params: Mapping[str, str]) -> NetworksPage:
     """Return the content of the networks page.
 
     `params` can select one path with `from`, `to` and `over`. The default is the path with the highest packet loss.
@@ -126,7 +126,7 @@ def _row(network: NetworkView, order: Mapping[str, int]) -> NetworkRow:
     )
 
 
-def _matrices(found: PathMatrix, down: set[str]) -> tuple[Matrix, ...]:
+def _matrices(found: HeartbeatPathMatrix, down: set[str]) -> tuple[Matrix, ...]:
     made = []
     for network in dict.fromkeys(path.network for path in found.paths):
         paths = {(path.hearer, path.sender): path for path in found.paths if path.network == network}
@@ -150,7 +150,7 @@ def _matrices(found: PathMatrix, down: set[str]) -> tuple[Matrix, ...]:
     return tuple(made)
 
 
-def _cell(path: PathView | None, *, own: bool) -> Cell:
+def _cell(path: HeartbeatPathView | None, *, own: bool) -> Cell:
     if own:
         return Cell("self", "")
     if path is None or not path.heard:
@@ -160,7 +160,7 @@ def _cell(path: PathView | None, *, own: bool) -> Cell:
     return Cell("good", f"{path.round_trip_us / 1000:.2f}" if path.round_trip_us >= 0 else "heard")
 
 
-def _path_details(path: PathView, found: PathMatrix) -> PathDetails:
+def _path_details(path: HeartbeatPathView, found: HeartbeatPathMatrix) -> PathDetails:
     pair = {path.hearer, path.sender}
     others = [one for one in found.paths if {one.hearer, one.sender} == pair and one.network != path.network]
     bad = {one.network for one in others if not one.heard or one.missing}

@@ -13,7 +13,7 @@ from quorate.schema.explanations import NodeExplanation
 from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import InterfaceList, InterfaceView, NodeView
-from quorate.schema.previews import LossView
+from quorate.schema.previews import FailureImpactView
 from quorate.web.pages.problem_panel import ProblemPanel, node_panel
 
 MAX_NAMES: Final = 5
@@ -86,7 +86,7 @@ class NodePage(LocalValue):
     """The devices that can fence the node."""
     free: str
     """The capacity that is left for more groups."""
-    loss: LossView | None
+    loss: FailureImpactView | None
     voters_left: int
     history: tuple[ActivityEntry, ...]
 

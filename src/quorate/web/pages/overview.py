@@ -124,7 +124,7 @@ def overview(
     is_large = len(status.nodes) > MAX_NODES or len(status.groups) > MAX_GROUPS
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
-        for instance in group.copies.nodes if group.copies is not None else ():
+        for instance in group.instances.nodes if group.instances is not None else ():
             if instance.state != "offline":
                 placed.setdefault(instance.node, []).append(replace(group, state=instance.state))
     risky = groups_without_failover_target(summary.forecast).keys()
@@ -247,11 +247,11 @@ def _column(
     sign, words = node_badge(node)
     moved = {one.group: one for one in last.groups} if last is not None else {}
     if node.state in {"down", "in_quarantine"}:
-        went = [one for one in moved.values() if one.former == node.name and one.owner not in {"", node.name}]
+        went = [one for one in moved.values() if one.previous_owner == node.name and one.owner not in {"", node.name}]
         gone = [PlacedGroup(one.group, "", "", went_to=one.owner) for one in sorted(went, key=lambda one: one.group)]
         left = (PlacedGroup(one.name, *group_badge(one.state, one.desired_state)) for one in here)
         return NodeColumn(node.name, sign, words, True, len(here), (*left, *gone))
-    came = {name: one.former for name, one in moved.items() if one.owner == node.name != one.former}
+    came = {name: one.previous_owner for name, one in moved.items() if one.owner == node.name != one.previous_owner}
     shown = [group for group in here if not is_online_or_stopped(group) or group.name in risky] if is_large else here
     placed = tuple(
         PlacedGroup(

@@ -72,7 +72,11 @@ def log_excerpt(clock: DisplayClock, resource: ResourceView, found: ResourceLog 
     times = (dt.datetime.fromtimestamp(line.at_us / 1e6, dt.UTC).isoformat() for line in found.lines)
     lines = tuple((clock.when(at), line.node, line.text) for at, line in zip(times, found.lines, strict=True))
     note = (
-        f"No response from {join_names(found.silent)}." if found.silent else "" if lines else "It has written nothing."
+        f"No response from {join_names(found.unreachable)}."
+        if found.unreachable
+        else ""
+        if lines
+        else "It has written nothing."
     )
     return LogExcerpt(resource.name, link, lines, note)
 

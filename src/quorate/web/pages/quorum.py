@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import LocalValue
 from quorate.model.text.formatting import join_names
-from quorate.schema.quorum import LossResponse, QuorumView, VoterView
+from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse, VoterView
 from quorate.web.pages.quorum_choices import quorum_choices
 
 
@@ -37,7 +37,7 @@ class QuorumPage(LocalValue):
     """True if a down node can lose its vote."""
 
 
-def quorum_page(found: QuorumView, what_if: LossResponse | None) -> QuorumPage:
+def quorum_page(found: QuorumView, what_if: QuorumWhatIfResponse | None) -> QuorumPage:
     """Return the content of the quorum page. `what_if` tells whether a majority remains without some voters."""
     voting = sorted((one for one in found.voters if one.votes), key=lambda one: (not one.up, one.name))
     losses = found.further_losses

@@ -16,7 +16,7 @@ from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_pro
 from quorate.model.resources.names import full_name
 from quorate.model.text.formatting import capitalize_sentence
 from quorate.output.actions import ACTIONS, ObjectKind
-from quorate.schema.explanations import CandidateView, GroupExplanation
+from quorate.schema.explanations import CandidateNodeView, GroupExplanation
 from quorate.schema.objects import ReasonView
 from quorate.web.pages.dialog import SETTING_PREFIX
 
@@ -176,7 +176,7 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
     return tuple(remedies[:MAX_REMEDIES])
 
 
-def _reasons(candidates: Iterable[CandidateView]) -> Iterable[tuple[CandidateView, ReasonView]]:
+def _reasons(candidates: Iterable[CandidateNodeView]) -> Iterable[tuple[CandidateNodeView, ReasonView]]:
     for candidate in sorted(candidates, key=lambda one: one.node):
         if not candidate.rank and not candidate.owner and candidate.reason_data:
             yield candidate, candidate.reason_data[0]

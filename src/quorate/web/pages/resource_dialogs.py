@@ -195,7 +195,7 @@ def _fields(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyV
         default = "needed" if one.required else f"default: {format_value(one.default, one.unit) or 'none'}"
         values = (("", "default"), *((value, value) for value in choices)) if choices else ()
         commas = "; commas separate the entries" if one.kind == "strings" else ""
-        text, hint = _text(one, form, current), f"{one.words}{commas}; {default}"
+        text, hint = _text(one, form, current), f"{one.description}{commas}; {default}"
         is_long = one.name.startswith("command") or one.kind == "strings"
         section = MAIN_SECTION if one.required or current.get(one.name, one.default) != one.default else OTHER_SECTION
         made.append(

@@ -6,7 +6,7 @@ from quorate.model.base import LocalValue
 from quorate.output.badges import Badge, resource_badge
 from quorate.output.changes import ActivityEntry, change_entries
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.schema.dependencies import ImpactView
+from quorate.schema.dependencies import OfflineImpactView
 from quorate.schema.explanations import ResourceExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import ResourceView
@@ -23,7 +23,7 @@ class ResourcePage(LocalValue):
     explained: ResourceExplanation
     trouble: ProblemPanel | None
     settings: tuple[tuple[str, str], ...]
-    impact: ImpactView
+    impact: OfflineImpactView
     history: tuple[ActivityEntry, ...]
 
 
@@ -31,7 +31,7 @@ def resource_page(
     summary: ClusterSummary,
     resource: ResourceView,
     found: ResourceExplanation,
-    impact: ImpactView,
+    impact: OfflineImpactView,
     changes: PastChanges,
     log: LogExcerpt | None,
 ) -> ResourcePage:

@@ -147,7 +147,7 @@ def setting_row(kind: str, one: PropertyView) -> SettingRow:
     """Return the table row for one setting of an object of this kind."""
     value, default = (format_setting(kind, one.name, value) or "none" for value in (one.effective, one.default))
     return SettingRow(
-        one.name, label(one.name), value, default if one.source == "set" else "", one.words, one.read_only
+        one.name, label(one.name), value, default if one.source == "set" else "", one.description, one.read_only
     )
 
 

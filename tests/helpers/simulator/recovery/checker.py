@@ -22,7 +22,7 @@ from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.monitoring.alerts import Alert
 from quorate.schema.groups import MoveRequest
-from quorate.schema.nodes import ConfirmOffRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest
 from simulator.checkers import Violation
 from simulator.node import RESET_S
 from simulator.recovery.site import STEP_S, Reader, Site
@@ -224,5 +224,5 @@ class RecoveryChecker:
         loop = site.nodes[reader.node].service.loop
         report = loop.sentinel_report if loop else None
         heard = frozenset(one.peer.node for one in report.heard if not one.silent) if report else frozenset[int]()
-        request = ConfirmOffRequest(name=name)
+        request = ConfirmPowerOffRequest(name=name)
         return site.command(reader.view, lambda view, made: confirm_node_off(view, name, request, heard, made))

@@ -8,7 +8,7 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
-from quorate.schema.nodes import ConfirmOffRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest
 from simulator.broken_rules.rules import BrokenRule
 from simulator.world import World
 
@@ -144,7 +144,7 @@ def confirm(world: World, asked: int, victim: int) -> None:
     change_context = ChangeContext(author="ann", reason="", at="", at_s=0.0, id="", audit_id=f"confirm-{victim}")
     try:
         change = confirm_node_off(
-            service.view, str(victim), ConfirmOffRequest(name=f"node{victim}"), heard, change_context
+            service.view, str(victim), ConfirmPowerOffRequest(name=f"node{victim}"), heard, change_context
         )
     except Refused:
         world.at(world.now + 0.01, lambda: confirm(world, asked, victim))

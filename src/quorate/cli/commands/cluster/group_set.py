@@ -85,9 +85,9 @@ def _request(
     description: str | None,
 ) -> object:
     from quorate.model.problems import Refused, error, quote_name
-    from quorate.schema.group_sets import ALL_GROUPS, GroupSetRequest
+    from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupSetRequest
 
-    counts = {"majority": 0, "all": ALL_GROUPS}
+    counts = {"majority": 0, "all": STARTUP_COUNT_ALL}
     if count is not None and count not in counts and not count.isdigit():
         raise Refused([error("startup_count_form", count=quote_name(count))])
     return GroupSetRequest(

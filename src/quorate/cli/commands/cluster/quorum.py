@@ -32,14 +32,14 @@ def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
       quorate quorum show
       quorate quorum show --without node2 node3
     """
-    from quorate.schema.quorum import LossResponse, QuorumView
+    from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
 
     if not without:
         refuse_options("unless you add --without", "voters")
         session.warns_if_outdated = False  # the response describes this problem itself
         return session.show(session.fetch(QuorumView, "quorum"))
     query = {"without": ",".join(require_argument(voters or None, "VOTER"))}
-    answer = session.fetch(LossResponse, "quorum", "would-hold", query=query)
+    answer = session.fetch(QuorumWhatIfResponse, "quorum", "would-hold", query=query)
     if session.as_json:
         session.print_json(answer)
     else:

@@ -64,13 +64,13 @@ def rename(session: Session, kind: str, name: str, new_name: str | None) -> None
       quorate config rename group web shop
       quorate config rename cluster alpha
     """
-    from quorate.schema.changes import NewName
+    from quorate.schema.changes import RenameRequest
 
     if kind == "cluster":
         refuse_options("for the cluster, which needs only one name", "new_name")
-        session.finish(session.change("POST", "cluster", "rename", body=NewName(name=name)), "renamed")
+        session.finish(session.change("POST", "cluster", "rename", body=RenameRequest(name=name)), "renamed")
     method, *verb = ("PATCH",) if kind == "fault-domain" else ("POST", "rename")
-    body = NewName(name=require_argument(new_name, "NEW_NAME"))
+    body = RenameRequest(name=require_argument(new_name, "NEW_NAME"))
     session.finish(session.change(method, f"{kind}s", name, *verb, body=body), "renamed")
 
 

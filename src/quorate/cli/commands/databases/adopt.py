@@ -40,9 +40,9 @@ def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> No
     from quorate.model.resources.database_jobs import DatabaseJobRequest
     from quorate.schema.groups import AdoptionRequest
 
-    body = AdoptionRequest(node=node, folder=folder.rstrip("/"))
+    body = AdoptionRequest(node=node, directory=folder.rstrip("/"))
     preview = session.change("POST", "groups", group, "adopt", body=body, preview=True)
-    question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", directory=body.folder)
+    question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", directory=body.directory)
     found = run_job(session, node, question).found
     if session.preview:
         session.finish(preview, "data adopted")

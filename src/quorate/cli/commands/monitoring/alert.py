@@ -126,7 +126,7 @@ def create(
     ((way, target),) = ways.items()
     request = NewAlertReceiver(
         name=name,
-        way=way,  # type: ignore[arg-type]
+        mode=way,  # type: ignore[arg-type]
         target=_dash_to_empty(target) or "",
         severity=severity or "warning",  # type: ignore[arg-type]
         kinds=kinds,
@@ -180,7 +180,7 @@ def change(
     from quorate.schema.alerts import AlertReceiverChange
 
     request = AlertReceiverChange(
-        way=way,  # type: ignore[arg-type]
+        mode=way,  # type: ignore[arg-type]
         target=_dash_to_empty(target),
         severity=severity,  # type: ignore[arg-type]
         kinds=() if kinds == ("all",) else kinds or None,
@@ -245,8 +245,8 @@ def check(session: Session, name: str) -> None:
     Example:
       quorate alert test ops
     """
-    from quorate.schema.alerts import AlertTest
+    from quorate.schema.alerts import AlertTestResult
 
-    found = session.cluster.request(AlertTest, "POST", "alert-receivers", name, "test")
+    found = session.cluster.request(AlertTestResult, "POST", "alert-receivers", name, "test")
     session.show(found)
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)

@@ -66,7 +66,7 @@ def note(session: Session, incident_id: str, text: str) -> None:
     Example:
       quorate incident note 55 "The power supply of node2 was broken. It is replaced."
     """
-    from quorate.schema.incidents import NewNote
+    from quorate.schema.incidents import NewIncidentNote
 
-    changed = session.change("POST", "incidents", incident_id, "notes", body=NewNote(text=text))
+    changed = session.change("POST", "incidents", incident_id, "notes", body=NewIncidentNote(text=text))
     session.finish(changed, "note added")

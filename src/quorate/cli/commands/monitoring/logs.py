@@ -64,8 +64,8 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
         found = _read(session, cursors, limit)
     if session.as_json and not follow:
         return session.print_json(found)
-    if found.silent:
-        print_problem(warning("log_incomplete", nodes=", ".join(found.silent)))
+    if found.unreachable:
+        print_problem(warning("log_incomplete", nodes=", ".join(found.unreachable)))
     if not (found.lines or follow):
         echo(f"{name} has not logged anything")
     while True:
@@ -95,5 +95,7 @@ def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:
         if len(cursors) == 1:
             return found
         lines += (replace(line, text=f"{name.rpartition('/')[2]}: {line.text}") for line in found.lines)
-        silent.update(found.silent)
-    return ResourceLog(lines=tuple(sorted(lines, key=lambda line: line.at_us)[-limit:]), silent=tuple(sorted(silent)))
+        silent.update(found.unreachable)
+    return ResourceLog(
+        lines=tuple(sorted(lines, key=lambda line: line.at_us)[-limit:]), unreachable=tuple(sorted(silent))
+    )

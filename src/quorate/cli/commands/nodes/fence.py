@@ -196,9 +196,9 @@ def set_parameters(
     Example:
       quorate fence set ipmi-node2 --secret-file password=/root/ipmi-password
     """
-    from quorate.schema.fencing import FenceChange
+    from quorate.schema.fencing import FenceDeviceChange
 
-    request = FenceChange(
+    request = FenceDeviceChange(
         parameters={entry: value or None for entry, value in _parameters(parameters).items()},
         secrets=dict(read_secret_files(secrets)),
         agent=agent,
@@ -240,9 +240,9 @@ def check(session: Session, name: str) -> None:
     Example:
       quorate fence test ipmi-node2
     """
-    from quorate.schema.fencing import FenceTest
+    from quorate.schema.fencing import FenceTestResult
 
-    found = session.fetch(FenceTest, "fence", name, "test")
+    found = session.fetch(FenceTestResult, "fence", name, "test")
     session.show(found)
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)
 

@@ -32,12 +32,12 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
       quorate network list --interfaces "node1 - eth0"
       quorate network list --matrix
     """
-    from quorate.schema.networks import PathMatrix
+    from quorate.schema.networks import HeartbeatPathMatrix
     from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
 
     if chosen_flag(interfaces=interfaces, matrix=matrix) == "matrix":
         refuse_options("with --matrix", "name")
-        session.show(session.fetch(PathMatrix, "paths"))
+        session.show(session.fetch(HeartbeatPathMatrix, "paths"))
     elif name is None:
         session.show(
             session.fetch(InterfaceList, "interfaces") if interfaces else session.fetch(NetworkList, "networks")

@@ -260,9 +260,9 @@ def rebuild_member(session: Session, name: str, force: bool) -> None:
     Example:
       quorate node rebuild-member node2 --wait
     """
-    from quorate.schema.nodes import RebuildRequest
+    from quorate.schema.nodes import RebuildMemberRequest
 
-    changed = session.change("POST", "nodes", name, "rebuild-member", body=RebuildRequest(force=force))
+    changed = session.change("POST", "nodes", name, "rebuild-member", body=RebuildMemberRequest(force=force))
     session.finish(changed, "its database member is rebuilt", "its database member is being rebuilt")
 
 
@@ -314,7 +314,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
     Example:
       quorate node confirm-off node2
     """
-    from quorate.schema.nodes import ConfirmOffRequest
+    from quorate.schema.nodes import ConfirmPowerOffRequest
     from quorate.schema.objects import NodeView
 
     found = session.fetch(NodeView, "nodes", name)
@@ -322,7 +322,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
     again = (
         found.name if known else prompt(f"If {with_node_prefix(found.name)} is certainly off, type its name", "--yes")
     )
-    changed = session.change("POST", "nodes", name, "confirm-off", body=ConfirmOffRequest(name=again))
+    changed = session.change("POST", "nodes", name, "confirm-off", body=ConfirmPowerOffRequest(name=again))
     session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
 
 

@@ -180,7 +180,7 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     from quorate.node.config.paths import FilePaths
     from quorate.node.validation.joining import RunningCluster
     from quorate.schema.objects import ClusterStatus
-    from quorate.schema.probes import JoiningCheck, JoiningResponse
+    from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse
     from quorate.schema.quorum import QuorumView
     from quorate.schema.validation import ValidationReport
     from quorate.wire.probe_permit import KEY_BYTES, RANDOM_BYTES, create_permit
@@ -191,8 +191,8 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     except OSError as problem:
         raise Refused([error("validation_not_on_a_node", problem=problem.strerror)]) from problem
 
-    def ask(check: JoiningCheck) -> JoiningResponse:
-        return session.cluster.request(JoiningResponse, "POST", "validation", "joining", body=check)
+    def ask(check: JoinValidationRequest) -> JoinValidationResponse:
+        return session.cluster.request(JoinValidationResponse, "POST", "validation", "joining", body=check)
 
     cluster = RunningCluster(
         status=session.fetch(ClusterStatus, "cluster"),

@@ -21,7 +21,7 @@ from quorate.cli.terminal import echo, echo_file_content
 from quorate.output.page import Page, Section, Table
 
 if TYPE_CHECKING:
-    from quorate.schema.dependencies import DependencyView, GroupDependencies, ImpactView
+    from quorate.schema.dependencies import DependencyView, GroupDependencies, OfflineImpactView
 
 
 @click.command("depends-on")
@@ -69,14 +69,14 @@ def dependencies(
       quorate resource dependencies --impact addr
       quorate resource dependencies --check site addr
     """
-    from quorate.schema.dependencies import DependencyView, GroupDependencies, ImpactView
+    from quorate.schema.dependencies import DependencyView, GroupDependencies, OfflineImpactView
 
     chosen_flag(check=check, impact=impact, group=group, dot=dot and not group)
     if check:
         _check(session, name, require_argument(provider, "PROVIDER"))
     refuse_options("without --check", "provider")
     if impact:
-        effects = session.fetch(ImpactView, "resources", name, "impact")
+        effects = session.fetch(OfflineImpactView, "resources", name, "impact")
         session.show(effects, lambda effects: Page((Section(sentences=tuple(impact_lines(effects))),)))
     elif group:
         whole = session.fetch(GroupDependencies, "groups", name, "dependencies")
@@ -134,7 +134,7 @@ def group_dependencies_page(found: GroupDependencies) -> Page:
     return Page((Section(heading=f"group {found.group}", table=table),))
 
 
-def impact_lines(found: ImpactView) -> list[str]:
+def impact_lines(found: OfflineImpactView) -> list[str]:
     """Describe which resources would go offline together with a resource, and which would stay online."""
     head = f"if resource {found.resource} goes offline"
     if found.assumed:

@@ -185,7 +185,7 @@ def set_properties(
       quorate resource set site --restart-threshold 5 --possible-owner node1,node2
     """
     from quorate.model.resources.node_values import override_property_name
-    from quorate.schema.can_run import CanRunRequest
+    from quorate.schema.can_run import ResourcePreflightRequest
     from quorate.schema.objects import ResourceView
     from quorate.schema.resources import ResourceChange
 
@@ -207,7 +207,7 @@ def set_properties(
     places = {f"properties.{override_property_name(key)}" for key in given if given[key] != current.properties.get(key)}
     if places and current.type != REPLICATED_DISK_TYPE:  # the preflight check would report its own disks as in use
         asked = current.possible_owners if request.possible_owners is None else request.possible_owners
-        question = CanRunRequest(
+        question = ResourcePreflightRequest(
             type=current.type, name=current.name, properties=current.properties | given, possible_owners=asked
         )
         # Ignore warnings about unchanged values, which the resource itself may be using, like its address. But a path

@@ -71,7 +71,7 @@ def register_type(session: Session, file: str) -> None:
 
     from quorate.model.problems import Refused, error, quote_name
     from quorate.model.resources.registered_type import MAX_TYPE_CODE_BYTES
-    from quorate.schema.resource_types import TypeCode
+    from quorate.schema.resource_types import RegisterTypeRequest
 
     path = Path(file)
     if path.suffix != ".py":
@@ -81,7 +81,7 @@ def register_type(session: Session, file: str) -> None:
             content = opened.read(MAX_TYPE_CODE_BYTES + 1)
         if len(content) > MAX_TYPE_CODE_BYTES:
             raise Refused([error("type_code_too_large", most=MAX_TYPE_CODE_BYTES >> 10)])
-        request = TypeCode(code=content.decode())
+        request = RegisterTypeRequest(code=content.decode())
     except (OSError, UnicodeDecodeError) as problem:
         why = problem.strerror if isinstance(problem, OSError) else "it is not a text in UTF-8"
         raise Refused([error("file_not_readable", source=f"file {quote_name(file)}", problem=why)]) from problem

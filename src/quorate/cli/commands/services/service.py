@@ -127,7 +127,7 @@ def add(
         virtual_ip_group_name,
     )
     from quorate.schema.can_run import preflight_request
-    from quorate.schema.changes import SeveralChanges
+    from quorate.schema.changes import BatchRequest
 
     template, answers = _select_template(
         {f"--{key.replace('_', '-')}": value for key, value in options.items() if value}
@@ -148,7 +148,7 @@ def add(
     found = tuple(
         one for new in resources for one in run_preflight(session, preflight_request(new), needs_address=True)
     )
-    request = SeveralChanges(changes=service_creation_requests(answers, resources), title=name)
+    request = BatchRequest(changes=service_creation_requests(answers, resources), title=name)
     try:
         if not (no_start or session.preview):
             if not session.as_json:  # a refusal must come before the announcement
