@@ -99,8 +99,8 @@ class FailsAtOnce(WellBehaved):
 async def test_conformance_kit_judges_every_faulty_type_in_time(
     kind: type[ResourceType], fault: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(testing, "CHECK_LIMIT_S", 0.2 if kind is NeverOnline else 60.0)
-    monkeypatch.setattr(testing, "BLOCK_LIMIT_S", 0.5 if kind is Blocks else 60.0)
+    monkeypatch.setattr(testing, "CHECK_TIMEOUT_S", 0.2 if kind is NeverOnline else 60.0)
+    monkeypatch.setattr(testing, "BLOCKING_TIMEOUT_S", 0.5 if kind is Blocks else 60.0)
     with pytest.raises(ConformanceFailure, match=fault):
         await check_conformance(kind, {})
 

@@ -15,7 +15,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 
 T = TypeVar("T")
 
-LIMIT_S: Final = 2.0
+READ_TIMEOUT_S: Final = 2.0
 
 
 class SmallFile:
@@ -24,7 +24,7 @@ class SmallFile:
     def __init__(self, name: str) -> None:
         """`name` is the name of the property that contains the path."""
         self._name = name
-        self._disk = DiskExecutor("its disk", LIMIT_S)
+        self._disk = DiskExecutor("its disk", READ_TIMEOUT_S)
 
     async def read(self, path: str, limit_bytes: int, parse: Callable[[bytes], T]) -> T:
         """Read the first bytes of the file, and return the result of `parse` for them.

@@ -37,7 +37,7 @@ from quorate.sdk.stored_values import StoredValues
 from quorate.sdk.units import UnitMissing, Units
 
 
-def answer_as_init_script(action: str, running: bool) -> tuple[int, bool]:
+def fake_init_script(action: str, running: bool) -> tuple[int, bool]:
     """Simulate `start`, `stop` or `status` of an LSB init script that never fails."""
     if action == "status":
         return (0 if running else 3), running
@@ -68,7 +68,7 @@ class World:
     reserved: tuple[str, ...] = ()
     """The disks that the resource has reserved."""
     stalls: bool = False
-    answer_call: Callable[[str, bool], tuple[int, bool]] = answer_as_init_script
+    answer_call: Callable[[str, bool], tuple[int, bool]] = fake_init_script
     """Simulates a call in a sandbox. It gets the call's last argument and whether a process is running there.
 
     It returns the exit code and whether a process is running afterwards."""

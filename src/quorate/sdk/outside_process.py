@@ -16,7 +16,7 @@ from typing import Final
 from quorate.sdk.resource_type import ResourceFailed
 
 CHECK_INTERVAL_S: Final = 0.05
-KILL_LIMIT_S: Final = 5.0
+KILL_TIMEOUT_S: Final = 5.0
 
 
 class OutsideProcess:
@@ -37,7 +37,7 @@ class OutsideProcess:
         Raise ResourceFailed if the process cannot be killed.
         """
         try:
-            for number, timeout_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
+            for number, timeout_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_TIMEOUT_S)):
                 signal.pidfd_send_signal(self._pidfd, number)  # noqa: TID251 - see above
                 if await self._wait_for_exit(timeout_s):
                     return

@@ -26,9 +26,9 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import Failure, ResourceFailed, ResourceType
 
-CHECK_LIMIT_S: Final = 10.0
+CHECK_TIMEOUT_S: Final = 10.0
 """The timeout for the calls of one check. The in-memory facilities respond instantly."""
-BLOCK_LIMIT_S: Final = CHECK_LIMIT_S + 2.0
+BLOCKING_TIMEOUT_S: Final = CHECK_TIMEOUT_S + 2.0
 """The time after which code that blocks the event loop is interrupted."""
 
 T = TypeVar("T")
@@ -155,16 +155,16 @@ class _TimedOut(Exception):
         self.rule = rule
 
 
-class Blocked(BaseException):
+class EventLoopBlocked(BaseException):
     """Raised in code that has blocked the process for too long. `except Exception` does not catch it."""
 
 
 @contextlib.contextmanager
-def end_if_blocked(limit_s: float) -> Iterator[None]:
-    """Raise Blocked inside the `with` block if it runs for longer than `limit_s`. Works only in the main thread."""
+def abort_if_blocked(limit_s: float) -> Iterator[None]:
+    """Raise EventLoopBlocked inside the `with` block if it runs for longer than `limit_s`. Works only in the main thread."""
 
     def interrupt(*_: object) -> NoReturn:
-        raise Blocked
+        raise EventLoopBlocked
 
     if threading.current_thread() is not threading.main_thread():
         yield
@@ -180,16 +180,16 @@ def end_if_blocked(limit_s: float) -> Iterator[None]:
 
 async def _with_timeout(rule: str, calls: str, work: Awaitable[T]) -> T:
     try:
-        with end_if_blocked(BLOCK_LIMIT_S):
-            async with asyncio.timeout(CHECK_LIMIT_S):
+        with abort_if_blocked(BLOCKING_TIMEOUT_S):
+            async with asyncio.timeout(CHECK_TIMEOUT_S):
                 return await work
     except TimeoutError:
         words = (
-            f"did not return within {CHECK_LIMIT_S:g} s; if it waits for its program, use `quorate resource type check "
+            f"did not return within {CHECK_TIMEOUT_S:g} s; if it waits for its program, use `quorate resource type check "
             "--lab`"
         )
         raise _TimedOut(rule, f"{calls}: {words}") from None
-    except Blocked:
+    except EventLoopBlocked:
         words = "a method blocks, and would stop all resources of its process; use await for everything that takes time"
         raise _TimedOut(rule, f"{calls}: {words}") from None
 

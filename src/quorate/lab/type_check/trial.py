@@ -36,7 +36,7 @@ from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem, ResourceType
-from quorate.sdk.testing import Blocked, end_if_blocked
+from quorate.sdk.testing import EventLoopBlocked, abort_if_blocked
 
 CALL_TIMEOUT_S: Final = 60.0
 """Timeout for one method call."""
@@ -286,14 +286,14 @@ class ConformanceTest:
         """Call a method of the type. Raise `RuleViolation` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
-            with end_if_blocked(CALL_TIMEOUT_S + SETTLE_TIMEOUT_S):
+            with abort_if_blocked(CALL_TIMEOUT_S + SETTLE_TIMEOUT_S):
                 async with asyncio.timeout(CALL_TIMEOUT_S):
                     return await function()
         except TimeoutError:
             raise RuleViolation(f"{method} did not return within {CALL_TIMEOUT_S:g} s") from None
         except (ResourceProblem, FacilityError) as problem:
             raise RuleViolation(f"{method} failed: {problem}") from problem
-        except Blocked:
+        except EventLoopBlocked:
             raise RuleViolation(
                 f"{method} blocked the event loop", "use await for everything that takes time"
             ) from None

@@ -177,15 +177,15 @@ def check_type(
     from quorate.resources import UnknownType, built_in_name, find_type
     from quorate.resources.loading.custom_types import TypeLoadError, find_type_file, load_type_from
     from quorate.schema.resource_types import TypeCheck, TypeCheckResult
-    from quorate.sdk.testing import BLOCK_LIMIT_S, Blocked, end_if_blocked, run_checks
+    from quorate.sdk.testing import BLOCKING_TIMEOUT_S, EventLoopBlocked, abort_if_blocked, run_checks
 
     is_file = "/" in name or name.endswith(".py")
     file = Path(name).absolute() if is_file else find_type_file(name)
     try:
-        with end_if_blocked(BLOCK_LIMIT_S):
+        with abort_if_blocked(BLOCKING_TIMEOUT_S):
             kind = load_type_from(file) if is_file and file else find_type(name)
-    except Blocked:
-        reason = f"its code does not end within {BLOCK_LIMIT_S:g} s when it is loaded"
+    except EventLoopBlocked:
+        reason = f"its code does not end within {BLOCKING_TIMEOUT_S:g} s when it is loaded"
         raise Refused([error("type_file_unusable", file=quote_name(name), reason=reason)]) from None
     except (TypeLoadError, UnknownType) as problem:
         if is_file:
