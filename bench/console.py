@@ -27,7 +27,7 @@ from figures import exit_status, report, sized
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import create_session, new_session, token_hash
 from quorate.control.groups.group import start_group, stop_group
-from quorate.web.sign_in_pages import COOKIE
+from quorate.web.sign_in_pages import SESSION_COOKIE_NAME
 from quorate.wire.console_connection import bind_session
 
 NODES, GROUPS, READERS = sized((64, 1000, 50), (3, 15, 2))
@@ -52,7 +52,7 @@ def memory_mb(pid: int) -> float:
 def browser(directory: Path) -> httpx2.AsyncClient:
     """Return a client that is signed in at the console."""
     transport = httpx2.AsyncHTTPTransport(uds=str(directory / "console-own.sock"))
-    headers = {"cookie": f"{COOKIE}={SESSION}"}
+    headers = {"cookie": f"{SESSION_COOKIE_NAME}={SESSION}"}
     return httpx2.AsyncClient(transport=transport, base_url="http://console", headers=headers, timeout=60)
 
 

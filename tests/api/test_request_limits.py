@@ -24,7 +24,7 @@ from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
 from quorate.web.protection import MAX_FORM_BYTES
 from quorate.web.server import BrowserProtocol, console_config
-from quorate.web.sign_in_pages import COOKIE
+from quorate.web.sign_in_pages import SESSION_COOKIE_NAME
 
 RETRY_FOR_S = 30.0
 
@@ -40,7 +40,7 @@ class Target(NamedTuple):
     @contextlib.asynccontextmanager
     async def begin(self, headers: str) -> AsyncIterator[tuple[asyncio.StreamReader, asyncio.StreamWriter]]:
         reader, writer = await asyncio.open_unix_connection(self.socket)
-        writer.write(f"{self.line} HTTP/1.1\r\nHost: x\r\nCookie: {COOKIE}=x\r\n{headers}".encode())
+        writer.write(f"{self.line} HTTP/1.1\r\nHost: x\r\nCookie: {SESSION_COOKIE_NAME}=x\r\n{headers}".encode())
         try:
             async with asyncio.timeout(RETRY_FOR_S):
                 yield reader, writer

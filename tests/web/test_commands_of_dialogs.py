@@ -17,7 +17,7 @@ from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, command_line
 from quorate.output.service_templates import SERVICE_TEMPLATES
 from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console
-from quorate.web.pages.drills import KINDS
+from quorate.web.pages.drills import DRILL_DESCRIPTIONS
 from quorate.web.pages.quorum_choices import QUORUM_CHOICES, quorum_dialog
 
 __all__ = ["browser"]
@@ -30,7 +30,7 @@ DIALOGS = (
     *("/settings/group/web/priority", "/settings/cluster/all/several", "/settings/node/node1/several"),
     *("/groups/web/add", "/groups/web/add?type=ip_address", "/resources/web%2Fsite/change", "/make/quorum/witness"),
     *(f"/make/service?step=2&name=shop&template={one.key}" for one in SERVICE_TEMPLATES),
-    *(f"/drills/begin/{kind}" for kind in KINDS),
+    *(f"/drills/begin/{kind}" for kind in DRILL_DESCRIPTIONS),
     *(f"/{kind}/{NAMES[kind]}/{verb}" for kind, verb in ACTIONS),
 )
 WITHOUT_COMMAND = {"/incidents/{id}/notes", "/make/quorum"}

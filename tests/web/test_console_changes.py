@@ -30,7 +30,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.output.service_templates import SERVICE_TEMPLATES, service_resources
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.schema.tokens import TokenRequest
-from quorate.web.sign_in_pages import COOKIE
+from quorate.web.sign_in_pages import SESSION_COOKIE_NAME
 
 __all__ = ["browser"]
 
@@ -465,9 +465,9 @@ async def test_typed_text_survives_the_end_of_the_session(browser: Browser) -> N
     wrong = await browser.http.post("/sign-in", data={**hidden, "name": "ann", "password": "wrong"}, headers=OWN)
     assert 'value="a long story"' in wrong.text
     right = await browser.http.post("/sign-in", data={**hidden, "name": "ann", "password": PASSWORD}, headers=OWN)
-    cookie = re.search(rf"{COOKIE}=([^;]+)", right.headers["set-cookie"])
+    cookie = re.search(rf"{SESSION_COOKIE_NAME}=([^;]+)", right.headers["set-cookie"])
     assert cookie is not None
-    browser.http.headers["cookie"] = f"{COOKIE}={cookie[1]}"
+    browser.http.headers["cookie"] = f"{SESSION_COOKIE_NAME}={cookie[1]}"
     kept = dict(re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', right.text))
     back = await browser.http.post("/groups/web/stop", data=kept, headers=OWN)
     assert ">a long story</textarea>" in back.text

@@ -37,7 +37,7 @@ from quorate.model.resources.workload import GroupSpec, ResourceStatus
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
 from quorate.schema.resources import ResourceChange
-from quorate.web.pages.pagination import MAX_ROWS
+from quorate.web.pages.pagination import MAX_ROWS_PER_PAGE
 
 __all__ = ["browser"]
 PAGES = (
@@ -369,29 +369,29 @@ async def test_pages_of_nodes_say_since_when_a_node_is_down(browser: Browser) ->
 
 
 async def test_long_list_of_groups_has_pages_and_its_filter_finds_groups_on_all_of_them(browser: Browser) -> None:
-    names = [f"shop-{number:03}" for number in range(MAX_ROWS + 50)]
+    names = [f"shop-{number:03}" for number in range(MAX_ROWS_PER_PAGE + 50)]
     specs = [(keys.SPEC_GROUP + name, GroupSpec(id=name, name=name)) for name in names]
     await browser.world.put(*specs)
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     first = await browser.page("/groups?q=shop")
-    assert (first.names, list(first.links)) == (names[:MAX_ROWS], ["next"])
+    assert (first.names, list(first.links)) == (names[:MAX_ROWS_PER_PAGE], ["next"])
     second = await browser.page(first.links["next"])
-    assert (second.names, list(second.links)) == (names[MAX_ROWS:], ["prev"])
+    assert (second.names, list(second.links)) == (names[MAX_ROWS_PER_PAGE:], ["prev"])
     assert (await browser.page(second.links["prev"])).names == first.names
     assert (await browser.page(f"/groups?q={names[-1]}")).names == [names[-1]]
 
 
 async def test_long_history_has_pages(browser: Browser) -> None:
     record = AuditRecord(at="", author="ben", verb="move", kind="group", object_id="old", object_name="old")
-    for number in range(2 * MAX_ROWS):
+    for number in range(2 * MAX_ROWS_PER_PAGE):
         await browser.world.put((f"{keys.AUDIT}{number:026}", record))
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     pages = [await browser.page("/changes?object=old")]
     while following := pages[-1].links.get("next"):
         pages.append(await browser.page(following))
-    assert [len(page.names) for page in pages] == [MAX_ROWS, MAX_ROWS]
+    assert [len(page.names) for page in pages] == [MAX_ROWS_PER_PAGE, MAX_ROWS_PER_PAGE]
     assert not set(pages[0].names) & set(pages[1].names)
     assert (await browser.page(pages[1].links["prev"])).names == pages[0].names
 

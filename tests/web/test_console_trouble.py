@@ -22,8 +22,8 @@ from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.output.service_templates import SERVICE_TEMPLATES
 from quorate.ports.worker import by_reference
 from quorate.schema.support import ResourceLog, ResourceLogRequest
-from quorate.web.pages.remedies import remedy_of
-from quorate.web.pages.settings import GENERAL, format_value, parse_value, section_of
+from quorate.web.pages.remedies import parse_remedy
+from quorate.web.pages.settings import GENERAL_SECTION, format_value, parse_value, section_of
 
 __all__ = ["browser"]
 PAGES = ("/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/nodes/node2", "/quorum")
@@ -88,7 +88,7 @@ def test_every_command_that_an_explanation_advises_becomes_a_button() -> None:
     advice = set(re.findall(r"- (.*\bquorate \w.*)", lists))
     assert len(advice) > 10
     advice = {text.partition("if not, look on")[0] for text in advice}  # no console reaches a node that is not up
-    assert not [text for text in advice if re.search(r"quorate \w", remedy_of(text).words)]
+    assert not [text for text in advice if re.search(r"quorate \w", parse_remedy(text).words)]
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_every_command_that_an_explanation_advises_becomes_a_button() -> None:
     ],
 )
 def test_remedy_has_buttons_in_the_place_of_commands(text: str, words: str, links: list[str]) -> None:
-    remedy = remedy_of(text)
+    remedy = parse_remedy(text)
     assert (remedy.words, [one.link for one in remedy.buttons]) == (words, links)
 
 
@@ -205,7 +205,7 @@ async def test_list_of_groups_shows_and_finds_addresses(admin: Browser) -> None:
 def test_only_few_settings_have_no_heading_of_their_own() -> None:
     names = {one.name for kind in ("cluster", "group", "resource") for one in PROPERTY_SCHEMAS[kind].settable}
     general = {"description", "managed_by", "address", "time_zone", "default_network_role"}
-    assert {name for name in names if section_of(name) == GENERAL} == general
+    assert {name for name in names if section_of(name) == GENERAL_SECTION} == general
 
 
 async def test_settings_have_units_and_words_and_the_changed_ones_come_first(admin: Browser) -> None:

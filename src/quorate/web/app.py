@@ -35,20 +35,20 @@ from quorate.schema.incidents import IncidentList, IncidentView
 from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacementOptionsList, ResourceView, WhoAmI
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
-from quorate.web.budgets import ViewBudgets
+from quorate.web.budgets import ViewRateLimiter
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, view_or_none
-from quorate.web.dialogs import WAIT_S, Dialogs
+from quorate.web.dialogs import CHANGE_WAIT_S, DialogHandler
 from quorate.web.health_pages import HealthPages
 from quorate.web.live import LiveUpdates
 from quorate.web.logs import log_tail, read_log
 from quorate.web.pages.dialog import undo_path
-from quorate.web.pages.find import find, find_action, find_page, find_settings, split_settings_query
-from quorate.web.pages.groups import group_page, group_rows, has_node_columns
+from quorate.web.pages.find import find_action, find_objects, find_page, find_settings, split_settings_query
+from quorate.web.pages.groups import group_list_page, group_page, has_node_columns
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
-from quorate.web.pages.overview import offline_by_request, overview, problem_groups
-from quorate.web.pages.pagination import AFTER, MAX_ROWS, page_links
+from quorate.web.pages.overview import intentionally_stopped_groups, overview, problem_groups
+from quorate.web.pages.pagination import CURSOR_PARAMETER, MAX_ROWS_PER_PAGE, page_links
 from quorate.web.pages.problem_panel import ProblemPanel, failed_resource, group_panel, log_excerpt
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
@@ -57,10 +57,10 @@ from quorate.web.protection import BodyLimitMiddleware, SecurityHeadersMiddlewar
 from quorate.web.renderer import Renderer
 from quorate.web.results import RecentResults
 from quorate.web.setup_pages import SetupPages
-from quorate.web.sign_in_pages import SignInPages, session_of
+from quorate.web.sign_in_pages import SignInPages, session_token
 from quorate.web.status_cache import StatusCache
 from quorate.web.view_cache import ViewCache
-from quorate.web.wizards import Wizards
+from quorate.web.wizards import WizardPages
 
 Page = Callable[[Request, str], Awaitable[Response]]
 DialogPage = Callable[[Request, str, dict[str, str]], Awaitable[Response]]
@@ -72,8 +72,8 @@ class Console:
     `wait_s` is how long to wait for a change before showing the next page.
     """
 
-    def __init__(self, daemon: DaemonClient, wait_s: float = WAIT_S) -> None:
-        self._daemon, budgets = daemon, ViewBudgets()
+    def __init__(self, daemon: DaemonClient, wait_s: float = CHANGE_WAIT_S) -> None:
+        self._daemon, budgets = daemon, ViewRateLimiter()
         self._live = LiveUpdates(daemon)
         self._views = ViewCache(daemon, budgets, self._live.changed)
         self._status = StatusCache(daemon, self._views, budgets)
@@ -81,8 +81,10 @@ class Console:
         self._renderer = Renderer(daemon, self._views, self._status, results)
         self._sign_in_pages = SignInPages(daemon, self._renderer)
         self._health = HealthPages(daemon, self._renderer, self._views, results)
-        dialogs = Dialogs(daemon, self._renderer.show, results, wait_s)
-        self._change_pages = ChangePages(daemon, self._renderer, dialogs, Wizards(daemon, dialogs, self._renderer.show))
+        dialogs = DialogHandler(daemon, self._renderer.show, results, wait_s)
+        self._change_pages = ChangePages(
+            daemon, self._renderer, dialogs, WizardPages(daemon, dialogs, self._renderer.show)
+        )
         self._setup = SetupPages(daemon, self._renderer, self._change_pages)
 
     def app(self) -> Starlette:
@@ -116,8 +118,8 @@ class Console:
                 Route("/quorum", self._page(self._quorum)),
                 Route("/incidents", self._page(self._incidents)),
                 Route("/incidents/{id}", self._page(self._incident)),
-                Route("/incidents/{id}/report", self._page(self._report)),
-                *self._dialog("/incidents/{id}/notes", changing.note),
+                Route("/incidents/{id}/report", self._page(self._incident_report)),
+                *self._dialog("/incidents/{id}/notes", changing.incident),
                 Route("/availability", self._page(health.availability)),
                 Route("/alerts", self._page(health.alerts)),
                 Route("/alerts/test", self._page(health.send_test, changes=True), methods=["POST"]),
@@ -143,7 +145,7 @@ class Console:
                 *self._dialog("/groups/{group}/add", changing.add_resource),
                 *self._dialog("/resources/{name}/change", changing.change_resource),
                 *self._dialog("/changes/{id}/revert", changing.revert),
-                *self._dialog("/{kind}/{name}/{verb}", changing.act),
+                *self._dialog("/{kind}/{name}/{verb}", changing.run_action),
                 Route("/sign-in", self._sign_in_pages.show, methods=["GET"]),
                 Route("/sign-in", self._sign_in_pages.sign_in, methods=["POST"]),
                 Route("/sign-out", self._page(self._sign_in_pages.sign_out, changes=True), methods=["POST"]),
@@ -176,7 +178,7 @@ class Console:
         """Wrap a page handler in the session check and, if it `changes` something, the CSRF check."""
 
         async def endpoint(request: Request) -> Response:
-            session = session_of(request)
+            session = session_token(request)
             if not session:
                 return await self._sign_in_pages.prompt(request)
             if changes and not await passes_csrf_check(request, session):
@@ -193,7 +195,7 @@ class Console:
     async def _overview(self, request: Request, session: str) -> Response:
         del request
         summary = await self._renderer.summary(session)
-        names = offline_by_request(summary.status)
+        names = intentionally_stopped_groups(summary.status)
 
         async def history(**query: str) -> PastChanges:
             return await history_or_empty(self._views.read(session, summary.me, "/v1/history", PastChanges, **query))
@@ -205,10 +207,12 @@ class Console:
             else None
         )
         content = overview(summary, last, changes, dict(zip(names, found, strict=True)))
-        troubles = await asyncio.gather(*(self._trouble(session, summary, group) for group in problem_groups(summary)))
+        troubles = await asyncio.gather(
+            *(self._problem_panel(session, summary, group) for group in problem_groups(summary))
+        )
         return self._renderer.show("overview.html", session, summary, "overview", content=content, troubles=troubles)
 
-    async def _trouble(self, session: str, summary: ClusterSummary, group: GroupView) -> ProblemPanel | None:
+    async def _problem_panel(self, session: str, summary: ClusterSummary, group: GroupView) -> ProblemPanel | None:
         """Return None if the group has been deleted in the meantime."""
         path = f"/v1/groups/{quote(group.name)}/explanation"
         try:
@@ -225,7 +229,9 @@ class Console:
             if has_node_columns(summary)
             else None
         )
-        content = group_rows(summary, places, asked.get("q", ""), asked.get("show", ""), asked.get(AFTER, ""))
+        content = group_list_page(
+            summary, places, asked.get("q", ""), asked.get("show", ""), asked.get(CURSOR_PARAMETER, "")
+        )
         links = page_links("/groups", asked.multi_items(), content.last)
         return self._renderer.show("groups.html", session, summary, "groups", content=content, links=links)
 
@@ -269,7 +275,7 @@ class Console:
 
     async def _find(self, request: Request, session: str) -> Response:
         summary, text = await self._renderer.summary(session), request.query_params.get("q", "")
-        found = find(summary.status, text)
+        found = find_objects(summary.status, text)
         exact = [one for one in found if one.name.casefold() == text.strip().casefold()]
         if path := find_action(summary.status, text) or (exact[0].link if len(exact) == 1 else find_page(text)):
             return RedirectResponse(path, 303)
@@ -312,14 +318,14 @@ class Console:
     async def _changes(self, request: Request, session: str) -> Response:
         asked = request.query_params
         about = asked.get("object", "")
-        query = {name: value for name in ("object", "text", AFTER) if (value := asked.get(name))}
+        query = {name: value for name in ("object", "text", CURSOR_PARAMETER) if (value := asked.get(name))}
         summary = await self._renderer.summary(session)
-        reading = self._daemon.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS + 1), **query)
+        reading = self._daemon.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS_PER_PAGE + 1), **query)
         changes = await (
             history_or_empty(reading) if summary.is_stale else reading
         )  # without a majority, the page says so
-        page = changes.changes[:MAX_ROWS]  # the extra change shows that there is a next page
-        last = str(page[-1].revision) if len(changes.changes) > MAX_ROWS else ""
+        page = changes.changes[:MAX_ROWS_PER_PAGE]  # the extra change shows that there is a next page
+        last = str(page[-1].revision) if len(changes.changes) > MAX_ROWS_PER_PAGE else ""
         return self._renderer.show(
             "changes.html",
             session,
@@ -356,9 +362,9 @@ class Console:
         return self._renderer.show("incidents.html", session, await self._renderer.summary(session), "incidents")
 
     async def _incident(self, request: Request, session: str) -> Response:
-        return await self._change_pages.note(request, session, {})
+        return await self._change_pages.incident(request, session, {})
 
-    async def _report(self, request: Request, session: str) -> Response:
+    async def _incident_report(self, request: Request, session: str) -> Response:
         name = request.path_params["id"]
         found = await self._daemon.read(session, f"/v1/incidents/{quote(name)}", IncidentView)
         headers = {"content-disposition": f'attachment; filename="incident-{quote(name)}.txt"'}

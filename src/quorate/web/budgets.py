@@ -9,19 +9,19 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-DEFAULT_SHARE: Final = 0.02
+DEFAULT_TIME_SHARE: Final = 0.02
 """Maximum sustained fraction of the daemon's time that requests to one API endpoint may use."""
-WORKER_SHARES: Final = {"/v1/forecast": 0.1}
+WORKER_TIME_SHARES: Final = {"/v1/forecast": 0.1}
 """Time shares of the endpoints that a worker process computes. Their time includes the worker's startup."""
-MAX_CHARGE_S: Final = 5.0
+MAX_REQUEST_COST_S: Final = 5.0
 """Maximum time charged for one request. A slower one was blocked, e.g. waiting for quorum, not computing."""
-BURST_S: Final = 30.0
+BURST_ALLOWANCE_S: Final = 30.0
 """Burst allowance: an endpoint is throttled only once its accumulated delay exceeds this."""
 ViewKey = tuple[str, ...]
 """The path and query parameters of an API request."""
 
 
-class ViewBudgets:
+class ViewRateLimiter:
     """A rate limiter per API endpoint, based on the time that the daemon took for previous requests."""
 
     def __init__(self) -> None:
@@ -31,10 +31,10 @@ class ViewBudgets:
     def charge(self, key: ViewKey, began_s: float, ended_s: float) -> None:
         """Charge a request's duration to the budget of its endpoint. The times are event loop times."""
         self._paid_until_s[key] = max(began_s, self._paid_until_s.get(key, 0.0)) + min(
-            ended_s - began_s, MAX_CHARGE_S
-        ) / WORKER_SHARES.get(key[0], DEFAULT_SHARE)
+            ended_s - began_s, MAX_REQUEST_COST_S
+        ) / WORKER_TIME_SHARES.get(key[0], DEFAULT_TIME_SHARE)
 
     def wait_s(self, *key: str) -> float:
         """Return the seconds until the rate limit allows another request to this endpoint."""
         now_s = asyncio.get_running_loop().time()
-        return max(self._paid_until_s.get(key, 0.0) - BURST_S - now_s, 0.0)
+        return max(self._paid_until_s.get(key, 0.0) - BURST_ALLOWANCE_S - now_s, 0.0)

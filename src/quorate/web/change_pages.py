@@ -21,7 +21,7 @@ from quorate.schema.properties import PropertyList, PropertyView
 from quorate.schema.resource_types import TypeList, TypeView
 from quorate.schema.users import UserList
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.dialogs import Dialogs
+from quorate.web.dialogs import DialogHandler
 from quorate.web.pages.access import device_dialog, password_dialog
 from quorate.web.pages.alerts import change_receiver_dialog, new_receiver_dialog
 from quorate.web.pages.dialog import (
@@ -36,16 +36,16 @@ from quorate.web.pages.drills import drill_dialog
 from quorate.web.pages.incidents import incident_page
 from quorate.web.pages.resource_dialogs import change_resource_dialog, new_resource_dialog
 from quorate.web.renderer import Renderer
-from quorate.web.wizards import Wizards
+from quorate.web.wizards import WizardPages
 
-ALL_SETTINGS: Final = "several"
+ALL_SETTINGS_PLACEHOLDER: Final = "several"
 """Stands in for the setting's name in the path of the dialog that edits all settings."""
 
 
 class ChangePages:
     """Request handlers of the console pages that modify the cluster."""
 
-    def __init__(self, daemon: DaemonClient, renderer: Renderer, dialogs: Dialogs, wizards: Wizards) -> None:
+    def __init__(self, daemon: DaemonClient, renderer: Renderer, dialogs: DialogHandler, wizards: WizardPages) -> None:
         self._daemon, self._renderer, self._dialogs, self._wizards = daemon, renderer, dialogs, wizards
 
     async def change_setting(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -57,12 +57,12 @@ class ChangePages:
         known = [
             one
             for one in found
-            if one.name in requested.split(",") or (requested == ALL_SETTINGS and not one.read_only)
+            if one.name in requested.split(",") or (requested == ALL_SETTINGS_PLACEHOLDER and not one.read_only)
         ]
         if not known:
             return self.not_found(request)
         dialog = settings_dialog(request.url.path, kind, name, known, form)
-        return await self._dialogs.answer(session, summary, dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def revert(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that reverts a change from the configuration history, or apply the revert."""
@@ -70,7 +70,7 @@ class ChangePages:
         summary, past = await asyncio.gather(
             self._renderer.summary(session), self._daemon.read(session, path, PastChangeView)
         )
-        return await self._dialogs.answer(session, summary, revert_dialog(request.url.path, past, form), form)
+        return await self._dialogs.respond(session, summary, revert_dialog(request.url.path, past, form), form)
 
     async def run_bulk_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or run an action on several groups."""
@@ -80,7 +80,7 @@ class ChangePages:
         dialog = bulk_action_dialog(request.url.path, request.path_params["verb"], summary, form)
         if dialog is None:
             return RedirectResponse("/groups", 303)  # no group is selected
-        return await self._dialogs.answer(session, summary, dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that adds a resource to a group, or create the resource."""
@@ -89,7 +89,7 @@ class ChangePages:
         )
         chosen = await self._type(session, form.get("type", "").strip())
         dialog = new_resource_dialog(request.url.path, request.path_params["group"], types.types, chosen, form)
-        return await self._dialogs.answer(session, summary, dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def change_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or apply new settings of a resource."""
@@ -101,7 +101,7 @@ class ChangePages:
         )
         chosen = await self._type(session, resource.type)
         dialog = change_resource_dialog(request.url.path, resource, chosen, common, form)
-        return await self._dialogs.answer(session, summary, dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def _type(self, session: str, name: str) -> TypeView | None:
         """Return None if this node does not have the resource type. The dialog then reports the error."""
@@ -129,7 +129,7 @@ class ChangePages:
         dialog = drill_dialog(request.url.path, request.path_params["kind"], summary, form)
         if dialog is None:
             return self.not_found(request)
-        return await self._dialogs.answer(session, summary, dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def stop_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that stops a failover drill, or stop the drill."""
@@ -140,7 +140,7 @@ class ChangePages:
     async def add_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for a new alert receiver, or create it."""
         dialog = new_receiver_dialog(request.url.path, form)
-        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
     async def change_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for changing an alert receiver, or apply the change."""
@@ -148,7 +148,7 @@ class ChangePages:
         summary, receiver = await asyncio.gather(
             self._renderer.summary(session), self._daemon.read(session, path, AlertReceiverView)
         )
-        return await self._dialogs.answer(
+        return await self._dialogs.respond(
             session, summary, change_receiver_dialog(request.url.path, path, receiver, form), form
         )
 
@@ -164,7 +164,7 @@ class ChangePages:
             users = (await self._daemon.read(session, "/v1/users", UserList)).users
             role = next((one.role for one in users if one.name == name and one.access == "password"), role)
         dialog = password_dialog(request.url.path, name, role, form)
-        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
     async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that revokes a user's access, or revoke it."""
@@ -178,7 +178,7 @@ class ChangePages:
         summary, name = await self._renderer.summary(session), quote(request.path_params.get("id", ""), safe="")
         current = await self._daemon.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
         dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), current, form)
-        return await self._dialogs.answer(session, summary, dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that deletes a fence device, or delete the device."""
@@ -192,7 +192,7 @@ class ChangePages:
         dialog = cluster_dialog(request.url.path, request.path_params["verb"])
         if dialog is None:
             return self.not_found(request)
-        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
     async def _removal_dialog(
         self,
@@ -211,13 +211,13 @@ class ChangePages:
             name=name,
             method=method,
             path="/".join(("/v1", path[0], quote(name), *path[1:])),
-            here=request.url.path,
-            back=back,
+            url_path=request.url.path,
+            return_path=back,
             command=shlex.join(("quorate", *command, name)),
             section="settings",
             role="administrator",
         )
-        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
     async def service_wizard(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the wizard that makes a service highly available."""
@@ -235,15 +235,15 @@ class ChangePages:
         summary = await self._renderer.summary(session)
         return await self._wizards.add_node(session, summary, wants_token=request.method == "POST")
 
-    async def act(self, request: Request, session: str, form: dict[str, str]) -> Response:
+    async def run_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for the action in the URL, such as moving a group, or run the action."""
         given, summary = request.path_params, await self._renderer.summary(session)
         dialog = action_dialog(request.url.path, given["kind"], given["name"], given["verb"], summary, form)
         if dialog is None:
             return self.not_found(request)
-        return await self._dialogs.answer(session, summary, dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
-    async def note(self, request: Request, session: str, form: dict[str, str]) -> Response:
+    async def incident(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show an incident, or add a note to it. If the note is rejected, the page keeps its text."""
         path, problems = f"/v1/incidents/{quote(request.path_params['id'])}", tuple[Problem, ...]()
         text = form.get("text", "").replace("\r\n", "\n")

@@ -26,7 +26,7 @@ from quorate.schema.resources import NewResource
 from quorate.schema.tokens import NewTokenResponse, TokenRequest
 from quorate.schema.users import SignInRequest, SignInResponse
 
-TIMEOUT_S: Final = 20.0
+REQUEST_TIMEOUT_S: Final = 20.0
 HISTORY_TIMEOUT_S: Final = 2.0
 """Timeout for the history, which is read from the store. A page must not hang on an unresponsive store."""
 EVENTS_TIMEOUT_S: Final = 30.0
@@ -135,7 +135,7 @@ class DaemonClient:
         request = HttpRequest(
             method,
             DAEMON_URL + path,
-            timeout_s=TIMEOUT_S,
+            timeout_s=REQUEST_TIMEOUT_S,
             max_bytes=MAX_RESPONSE_BYTES,
             query=query,
             headers=headers,

@@ -27,17 +27,17 @@ from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.pages.dialog import SETTING_PREFIX, Dialog
-from quorate.web.results import RecentResults, Result
+from quorate.web.pages.dialog import SETTING_FIELD_PREFIX, Dialog
+from quorate.web.results import OperationResult, RecentResults
 
-WAIT_S: Final = 1.0
+CHANGE_WAIT_S: Final = 1.0
 """How long to wait for a change, so that a quick one has taken effect when the next page appears."""
-FOLLOW_S: Final = "15"
+CHANGE_FOLLOW_TIMEOUT_S: Final = "15"
 """How many seconds the console follows a slower change, to show its result on later pages."""
 ROLES: Final = ("viewer", "operator", "administrator")
 
 
-class RenderPage(Protocol):
+class PageRenderer(Protocol):
     """Renders a template in the console's layout."""
 
     def __call__(
@@ -47,13 +47,13 @@ class RenderPage(Protocol):
         ...
 
 
-class Dialogs:
+class DialogHandler:
     """Shows dialogs and commits their changes."""
 
-    def __init__(self, daemon: DaemonClient, show: RenderPage, results: RecentResults, wait_s: float) -> None:
+    def __init__(self, daemon: DaemonClient, show: PageRenderer, results: RecentResults, wait_s: float) -> None:
         self._daemon, self._show, self._results, self._wait_s = daemon, show, results, wait_s
 
-    async def answer(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
+    async def respond(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
         """Show the dialog, or commit its change if the user has seen the preview and confirmed it."""
         problems, has_changed = tuple[Problem, ...](), False
         query = {**dialog.query, "reason": form.get("reason", "")}
@@ -69,7 +69,7 @@ class Dialogs:
                     has_changed = any(problem.code == "preview_outdated" for problem in refused.problems)
                     problems = () if has_changed else refused.problems
                 else:
-                    return RedirectResponse(dialog.back, 303)
+                    return RedirectResponse(dialog.return_path, 303)
         preview, warnings = None, tuple[Problem, ...]()
         try:
             handle = await self._preview(session, dialog, query)
@@ -78,7 +78,9 @@ class Dialogs:
                 loss = await self._daemon.read(session, f"/v1/what-if/node-loss/{quote(dialog.fenced_node)}", Preview)
                 preview = replace(loss, digest=preview.digest, has_changes=True)
         except RequestFailed as refused:
-            if _is_allowed(summary, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
+            if _has_required_role(summary, dialog) or any(
+                problem.code != "not_allowed" for problem in refused.problems
+            ):
                 problems = problems or refused.problems  # otherwise the dialog itself says which role is needed
         return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
@@ -119,18 +121,18 @@ class Dialogs:
             with contextlib.suppress(RequestFailed):  # nothing was written, or the history cannot be read now
                 past = await self._daemon.read(session, f"/v1/history/{change_id}", PastChangeView)
                 undo = f"/changes/{change_id}/revert" if past.objects else ""
-        result = Result(dialog.what, made.outcome, made.problems, undo)
+        result = OperationResult(dialog.full_title, made.outcome, made.problems, undo)
         if dialog.fenced_node:  # fencing is not retried
             result = replace(result, failure="this has failed")
         if made.outcome in {"done", "failed"} or not change_id:
-            self._results.note(session, result)
+            self._results.record(session, result)
             return
         end = self._daemon.change(
             session,
             dialog.method,
             dialog.path,
             dialog.body,
-            wait_s=FOLLOW_S,
+            wait_s=CHANGE_FOLLOW_TIMEOUT_S,
             change_id=change_id,
             follow=made.id,
             **dialog.query,
@@ -176,12 +178,12 @@ class Dialogs:
             has_changed=has_changed,
             can_override=can_override,
             changes=preview is not None and preview.has_changes,
-            may=_is_allowed(summary, dialog),
+            may=_has_required_role(summary, dialog),
             is_incomplete=is_first and bool(at_field),
         )
 
 
-def _is_allowed(summary: ClusterSummary, dialog: Dialog) -> bool:
+def _has_required_role(summary: ClusterSummary, dialog: Dialog) -> bool:
     return ROLES.index(summary.me.role) >= ROLES.index(dialog.role)
 
 
@@ -189,7 +191,7 @@ def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
     """Return the name of the form field that a problem concerns, or "" if there is none."""
     places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
     places = ("node_values",) if OVERRIDE_SEPARATOR in problem.where else places
-    return next((name for place in places for name in (SETTING_PREFIX + place, place) if name in names), "")
+    return next((name for place in places for name in (SETTING_FIELD_PREFIX + place, place) if name in names), "")
 
 
 def _with_reason(commands: str, reason: str) -> str:

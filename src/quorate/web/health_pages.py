@@ -21,15 +21,15 @@ from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed, view_or_none
 from quorate.web.pages.alerts import alerts_page
 from quorate.web.pages.availability import AvailabilityRow, availability_page, availability_row
-from quorate.web.pages.drills import KINDS, SCHEDULE_SETTINGS, drills_page
-from quorate.web.pages.pagination import AFTER, page_links
+from quorate.web.pages.drills import DRILL_DESCRIPTIONS, SCHEDULE_SETTINGS, drills_page
+from quorate.web.pages.pagination import CURSOR_PARAMETER, page_links
 from quorate.web.protection import read_form
 from quorate.web.renderer import Renderer
-from quorate.web.results import RecentResults, Result
+from quorate.web.results import OperationResult, RecentResults
 from quorate.web.view_cache import ViewCache
 
 AVAILABILITY_PATH: Final = "/v1/availability"
-TEST_WAIT_S: Final = 2.0
+TEST_RESULT_WAIT_S: Final = 2.0
 """How long the page waits for a test of a receiver or fence device. Most tests finish within this time."""
 
 
@@ -47,7 +47,7 @@ class HealthPages:
             self._renderer.summary(session), self._daemon.read(session, AVAILABILITY_PATH, AvailabilityList, **month)
         )
         text = params.get("q", "")
-        content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, params.get(AFTER, ""))
+        content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, params.get(CURSOR_PARAMETER, ""))
         links = page_links("/availability", params.multi_items(), content.last)
         return self._renderer.show(
             "availability.html", session, summary, "groups", content=content, links=links, text=text
@@ -55,7 +55,7 @@ class HealthPages:
 
     async def this_month(self, session: str, me: WhoAmI, group: str) -> AvailabilityRow | None:
         """Return a group's uptime in the current month, or None if it is unavailable."""
-        found = await view_or_none(self._views.read_slow(session, me, AVAILABILITY_PATH, AvailabilityList))
+        found = await view_or_none(self._views.read_allow_stale(session, me, AVAILABILITY_PATH, AvailabilityList))
         return next((availability_row(one) for one in found.groups if one.group == group), None) if found else None
 
     async def alerts(self, request: Request, session: str) -> Response:
@@ -102,8 +102,8 @@ class HealthPages:
             return ChangeResponse(id="", name=what, changed=False, outcome=outcome, problems=problems)
 
         running = start_task(run(), "test")
-        self._results.follow(session, Result(what, "pending", failure="this has failed"), running)
-        await asyncio.wait({running}, timeout=TEST_WAIT_S)
+        self._results.follow(session, OperationResult(what, "pending", failure="this has failed"), running)
+        await asyncio.wait({running}, timeout=TEST_RESULT_WAIT_S)
         return RedirectResponse(back, 303)
 
     async def drills(self, request: Request, session: str) -> Response:
@@ -114,5 +114,11 @@ class HealthPages:
         )
         content = drills_page(summary, found)
         return self._renderer.show(
-            "drills.html", session, summary, "settings", content=content, kinds=KINDS, schedule=SCHEDULE_SETTINGS
+            "drills.html",
+            session,
+            summary,
+            "settings",
+            content=content,
+            kinds=DRILL_DESCRIPTIONS,
+            schedule=SCHEDULE_SETTINGS,
         )

@@ -71,15 +71,15 @@ class LiveUpdates:
         self._change.set()
         self._change = asyncio.Event()
 
-    def _announce_after(self, pause_s: float) -> None:
+    def _notify_pages_after(self, pause_s: float) -> None:
         loop = asyncio.get_running_loop()
         if self._timer is not None and self._timer.when() > loop.time() + pause_s:
             self._timer.cancel()
             self._timer = None
         if self._timer is None:
-            self._timer = loop.call_later(pause_s, self._announce)
+            self._timer = loop.call_later(pause_s, self._notify_pages)
 
-    def _announce(self) -> None:
+    def _notify_pages(self) -> None:
         self._timer = None
         self.changed()
 
@@ -119,7 +119,7 @@ class LiveUpdates:
             try:
                 async for change in self._daemon.changes(session):
                     self._is_connected = True
-                    self._announce_after(on_change(change))
+                    self._notify_pages_after(on_change(change))
                     if session not in self._sessions:
                         break  # the user has closed all pages, so switch to another session
             except RequestFailed as problem:

@@ -36,7 +36,7 @@ def csrf_token(session: str) -> str:
 async def passes_csrf_check(request: Request, session: str) -> bool:
     """Return True if the form is same-origin and has this session's CSRF token."""
     form = await read_form(request)
-    return same_origin(request) and hmac.compare_digest(form.get("own_text", ""), csrf_token(session))
+    return is_same_origin(request) and hmac.compare_digest(form.get("own_text", ""), csrf_token(session))
 
 
 async def read_form(request: Request) -> dict[str, str]:
@@ -47,7 +47,7 @@ async def read_form(request: Request) -> dict[str, str]:
     return form
 
 
-def same_origin(request: Request) -> bool:
+def is_same_origin(request: Request) -> bool:
     """Return True if the request comes from a page of this console."""
     site = request.headers.get("sec-fetch-site")
     if site is not None:

@@ -17,7 +17,7 @@ from quorate.schema.objects import WhoAmI
 from quorate.schema.previews import Forecast
 from quorate.web import drawing
 from quorate.web.daemon_client import DaemonClient
-from quorate.web.pages.remedies import remedy_of
+from quorate.web.pages.remedies import parse_remedy
 from quorate.web.protection import csrf_token
 from quorate.web.results import RecentResults
 from quorate.web.status_cache import StatusCache
@@ -44,7 +44,7 @@ class Renderer:
             voters=drawing.voter_dots,
             tree=drawing.dependency_tree,
             course=drawing.phase_bar,
-            remedy_of=remedy_of,
+            remedy_of=parse_remedy,
             acts_of=menu_actions,
             MOST_DOTS=MAX_VOTER_DOTS,
         )

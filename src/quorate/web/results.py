@@ -21,7 +21,7 @@ RESULT_TTL_S: Final = 60.0
 """How long pages show a result."""
 
 
-class Result(LocalValue):
+class OperationResult(LocalValue):
     """The outcome of a user's last operation in the console, shown as a flash message."""
 
     what: str
@@ -40,23 +40,23 @@ class RecentResults:
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
-        self._kept: dict[str, tuple[float, Result]] = {}
+        self._results: dict[str, tuple[float, OperationResult]] = {}
         self._followed = set[asyncio.Task[None]]()
 
-    def note(self, session: str, result: Result) -> None:
+    def record(self, session: str, result: OperationResult) -> None:
         """Store a session's flash message, and drop expired ones."""
         now_s = time.monotonic()
-        self._kept = {key: kept for key, kept in self._kept.items() if kept[0] > now_s}
-        self._kept[session] = (now_s + RESULT_TTL_S, result)
+        self._results = {key: kept for key, kept in self._results.items() if kept[0] > now_s}
+        self._results[session] = (now_s + RESULT_TTL_S, result)
 
-    def get(self, session: str) -> Result | None:
+    def get(self, session: str) -> OperationResult | None:
         """Return a session's flash message, or None if there is none or it has expired."""
-        until_s, result = self._kept.get(session, (0.0, None))
+        until_s, result = self._results.get(session, (0.0, None))
         return result if until_s > time.monotonic() else None
 
-    def follow(self, session: str, result: Result, end: Awaitable[ChangeResponse]) -> None:
+    def follow(self, session: str, result: OperationResult, end: Awaitable[ChangeResponse]) -> None:
         """Store the flash message of a pending operation, and update it when `end` returns the outcome."""
-        self.note(session, result)
+        self.record(session, result)
 
         async def wait() -> None:
             with contextlib.suppress(
@@ -64,7 +64,7 @@ class RecentResults:
             ):  # the outcome stays unknown, so the page keeps showing it as pending
                 made = await end
                 if self.get(session) is result:
-                    self.note(session, replace(result, outcome=made.outcome, problems=made.problems))
+                    self.record(session, replace(result, outcome=made.outcome, problems=made.problems))
                     self._changed()
 
         task = start_task(wait(), "result")

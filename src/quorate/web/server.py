@@ -19,7 +19,7 @@ from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
 from quorate.wire.console_connection import parse_browser_address
 
-MAX_REQUESTS: Final = 1000
+MAX_CONCURRENT_REQUESTS: Final = 1000
 """Maximum concurrent requests. The daemon limits connections, but a request can outlive its connection."""
 STOP_TIMEOUT_S: Final = 2
 STOP_CHECK_INTERVAL_S: Final = 0.5
@@ -48,11 +48,11 @@ class SlowPollServer(Server):
             await asyncio.sleep(STOP_CHECK_INTERVAL_S)
 
 
-def console_config(console: Console, own_socket: Path) -> Config:
+def console_config(console: Console, listen_socket: Path) -> Config:
     """Return the uvicorn configuration."""
     return Config(
         console.app(),
-        uds=str(own_socket),
+        uds=str(listen_socket),
         http=BrowserProtocol,
         lifespan="off",
         ws="none",
@@ -60,16 +60,16 @@ def console_config(console: Console, own_socket: Path) -> Config:
         server_header=False,
         date_header=False,
         proxy_headers=False,
-        limit_concurrency=MAX_REQUESTS,
+        limit_concurrency=MAX_CONCURRENT_REQUESTS,
         timeout_graceful_shutdown=STOP_TIMEOUT_S,
     )
 
 
-async def serve(daemon_socket: Path, own_socket: Path) -> None:
+async def serve(daemon_socket: Path, listen_socket: Path) -> None:
     """Serve browsers until the process is told to stop."""
     async with DaemonClient(daemon_socket) as daemon:
         console = Console(daemon)
-        await SlowPollServer(console_config(console, own_socket)).serve()
+        await SlowPollServer(console_config(console, listen_socket)).serve()
         await console.stop()
 
 

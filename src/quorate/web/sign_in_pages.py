@@ -12,11 +12,11 @@ from quorate.model.problems import Problem
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import SignInRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.protection import csrf_token, read_form, same_origin
+from quorate.web.protection import csrf_token, is_same_origin, read_form
 from quorate.web.renderer import Renderer
 from quorate.wire.console_connection import bind_session, cookie_of
 
-COOKIE: Final = "__Host-quorate"
+SESSION_COOKIE_NAME: Final = "__Host-quorate"
 
 SAVED_FIELD_PREFIX: Final = "typed."
 """Name prefix of the fields that the user had filled in before the session expired."""
@@ -35,7 +35,7 @@ class SignInPages:
 
         If the session expired while a form was open, the page preserves the user's input.
         """
-        if request.method != "POST" or not same_origin(request):
+        if request.method != "POST" or not is_same_origin(request):
             wanted = request.url.path + (f"?{request.url.query}" if request.url.query else "")
             return RedirectResponse("/sign-in" if wanted == "/" else f"/sign-in?back={quote(wanted, safe='/')}", 303)
         return self._renderer.render(
@@ -47,7 +47,7 @@ class SignInPages:
 
         This happens after the user has signed in again, e.g. in another window. Cross-origin requests are rejected.
         """
-        if not same_origin(request) or not await self.is_valid_session(session):
+        if not is_same_origin(request) or not await self.is_valid_session(session):
             return self._renderer.render("refused.html", 403, problems=())
         return self._continue(session, request.url.path, await _user_input(request), 403)
 
@@ -75,7 +75,7 @@ class SignInPages:
 
     async def sign_in(self, request: Request) -> Response:
         """Start a session, or show the error."""
-        if not same_origin(request):
+        if not is_same_origin(request):
             return self._renderer.render("refused.html", 403, problems=())
         form = await read_form(request)
         given = {field: form.get(field, "") for field in ("name", "password", "code")}
@@ -87,18 +87,20 @@ class SignInPages:
                 if name.startswith(SAVED_FIELD_PREFIX)
             },
         )
-        own = session_of(request)
-        if form.get("elsewhere") and _is_own_path(back) and own and await self.is_valid_session(own):
+        own = session_token(request)
+        if form.get("elsewhere") and _is_local_path(back) and own and await self.is_valid_session(own):
             return self._continue(own, back, typed)
         try:
             result = await self._daemon.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))
         except RequestFailed as problem:
             shown = {"code": "", "name": given["name"], "back": back, "typed": typed}
             return self._renderer.render("sign-in.html", problem.status, problems=problem.problems, **shown)
-        response: Response = RedirectResponse(back if _is_own_path(back) else "/", 303)
-        if typed and _is_own_path(back):
+        response: Response = RedirectResponse(back if _is_local_path(back) else "/", 303)
+        if typed and _is_local_path(back):
             response = self._continue(result.session, back, typed)
-        response.set_cookie(COOKIE, cookie_of(result.session), secure=True, httponly=True, samesite="strict", path="/")
+        response.set_cookie(
+            SESSION_COOKIE_NAME, cookie_of(result.session), secure=True, httponly=True, samesite="strict", path="/"
+        )
         return response
 
     async def sign_out(self, request: Request, session: str) -> Response:
@@ -106,13 +108,13 @@ class SignInPages:
         del request
         await self._daemon.sign_out(session)
         response = RedirectResponse("/sign-in", 303)
-        response.delete_cookie(COOKIE, secure=True, httponly=True, samesite="strict", path="/")
+        response.delete_cookie(SESSION_COOKIE_NAME, secure=True, httponly=True, samesite="strict", path="/")
         return response
 
 
-def session_of(request: Request) -> str:
+def session_token(request: Request) -> str:
     """Return the browser's session token, or "" if it sent no cookie."""
-    cookie = request.cookies.get(COOKIE, "")
+    cookie = request.cookies.get(SESSION_COOKIE_NAME, "")
     return bind_session(cookie, _address_of(request)) if cookie else ""
 
 
@@ -124,6 +126,6 @@ async def _user_input(request: Request) -> dict[str, str]:
     return {name: value for name, value in (await read_form(request)).items() if name not in UNSAVED_FIELDS}
 
 
-def _is_own_path(path: str) -> bool:
+def _is_local_path(path: str) -> bool:
     """Browsers treat a backslash as a slash, so it could lead to another site."""
     return path.startswith("/") and not path.startswith("//") and "\\" not in path

@@ -16,31 +16,31 @@ from quorate.model.base import replace
 from quorate.runtime.tasks import start_task
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
-from quorate.web.budgets import ViewBudgets
+from quorate.web.budgets import ViewRateLimiter
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.view_cache import ViewCache, position_of
+from quorate.web.view_cache import ViewCache, store_position
 
 STATUS_PATH: Final = "/v1/cluster"
-MAX_GROUPS: Final = 20
+MAX_PARTIAL_UPDATE_GROUPS: Final = 20
 """If more groups have changed, the console fetches the full status."""
-Position = tuple[int, int]
+StorePosition = tuple[int, int]
 
 
 class StatusCache:
     """Keeps the cached cluster status up to date."""
 
-    def __init__(self, daemon: DaemonClient, views: ViewCache, budgets: ViewBudgets) -> None:
+    def __init__(self, daemon: DaemonClient, views: ViewCache, budgets: ViewRateLimiter) -> None:
         self._daemon, self._views, self._budgets = daemon, views, budgets
         self._status: ClusterStatus | None = None
         self._whole: ClusterStatus | None = None
         """The last full status from the daemon."""
-        self._at: Position = (0, 0)
+        self._at: StorePosition = (0, 0)
         """The store position (generation, revision) of the cached status."""
-        self.notified: Position = (0, 0)
+        self.notified: StorePosition = (0, 0)
         """The store position up to which all change events have been received."""
-        self._groups: dict[str, Position] = {}
+        self._groups: dict[str, StorePosition] = {}
         """The changed groups, each with the position of its last change."""
-        self._others: Position = (0, 0)
+        self._others: StorePosition = (0, 0)
         """The position of the last change that affected more than groups."""
         self._updating: asyncio.Task[None] | None = None
 
@@ -58,13 +58,15 @@ class StatusCache:
 
     async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
         """Return the cluster status, refreshed if `me` reports a newer store revision. Raises RequestFailed."""
-        if self._status is not None and self._can_update(position_of(me)):
+        if self._status is not None and self._can_update_partially(store_position(me)):
             if self._updating is None or self._updating.done():
-                self._updating = start_task(self._update(session, self._status), "status", raises=RequestFailed)
+                self._updating = start_task(
+                    self._fetch_changed_groups(session, self._status), "status", raises=RequestFailed
+                )
             # If a group was deleted or the session has expired, the full status will show it.
             with contextlib.suppress(RequestFailed):
                 await asyncio.shield(self._updating)
-            whole = await self._views.read_slow(session, me, STATUS_PATH, ClusterStatus)
+            whole = await self._views.read_allow_stale(session, me, STATUS_PATH, ClusterStatus)
         else:
             whole = await self._views.read(session, me, STATUS_PATH, ClusterStatus)
         at = (whole.as_of.generation, whole.as_of.revision)
@@ -79,11 +81,11 @@ class StatusCache:
         if self._updating is not None:
             self._updating.cancel()
 
-    def _can_update(self, wanted: Position) -> bool:
+    def _can_update_partially(self, wanted: StorePosition) -> bool:
         is_notified = wanted <= max(self.notified, self._at)
-        return is_notified and self._others <= self._at and len(self._groups) <= MAX_GROUPS
+        return is_notified and self._others <= self._at and len(self._groups) <= MAX_PARTIAL_UPDATE_GROUPS
 
-    async def _update(self, session: str, status: ClusterStatus) -> None:
+    async def _fetch_changed_groups(self, session: str, status: ClusterStatus) -> None:
         notified, names = self.notified, tuple(self._groups)
         if not names:
             self._at = max(self._at, notified)

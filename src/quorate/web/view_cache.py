@@ -13,13 +13,13 @@ from typing import Final, TypeVar, cast
 from quorate.model.base import MutableState, Value
 from quorate.runtime.tasks import start_task
 from quorate.schema.objects import WhoAmI
-from quorate.web.budgets import ViewBudgets, ViewKey
+from quorate.web.budgets import ViewKey, ViewRateLimiter
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 
 V = TypeVar("V", bound=Value)
-MAX_AGE_S: Final = 10.0
+CACHE_TTL_S: Final = 10.0
 """Maximum age of a cached view, because parts of it change without a change in the store."""
-FIRST_WAIT_S: Final = 2.0
+OPTIONAL_VIEW_TIMEOUT_S: Final = 2.0
 """How long a page waits for an optional API response. On a busy machine, a worker takes longer to start."""
 
 
@@ -39,7 +39,7 @@ class _CacheEntry(MutableState):
 class ViewCache:
     """A cache of API responses, shared by all pages. `renewed` is called when pages should reload."""
 
-    def __init__(self, daemon: DaemonClient, budgets: ViewBudgets, renewed: Callable[[], None]) -> None:
+    def __init__(self, daemon: DaemonClient, budgets: ViewRateLimiter, renewed: Callable[[], None]) -> None:
         self._daemon, self._budgets, self._renewed = daemon, budgets, renewed
         self._entries: dict[ViewKey, _CacheEntry] = {}
         self._renewals: dict[ViewKey, _CacheEntry] = {}
@@ -66,7 +66,7 @@ class ViewCache:
                 raise
             return await self._daemon.read(session, path, kind, **query)  # another user's session has expired
 
-    async def read_slow(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
+    async def read_allow_stale(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
         """Return the cached response of an expensive endpoint even if stale, and refresh it in the background.
 
         Waits only if nothing is cached. Raises RequestFailed.
@@ -83,12 +83,12 @@ class ViewCache:
         return cast("V", entry.response.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Like `read_slow`, but return None if the initial fetch times out or the latest refresh has failed."""
+        """Like `read_allow_stale`, but return None if the initial fetch times out or the latest refresh has failed."""
         try:
-            async with asyncio.timeout(FIRST_WAIT_S):
+            async with asyncio.timeout(OPTIONAL_VIEW_TIMEOUT_S):
                 if (first := self._entries.get((path,))) is not None:
                     await asyncio.wait([first.response])  # a cluster change must not restart the request
-                found = await self.read_slow(session, me, path, kind)
+                found = await self.read_allow_stale(session, me, path, kind)
                 return None if first is not None and first.renewal_failed else found
         except TimeoutError:
             if (entry := self._entries.get((path,))) is not None:
@@ -126,7 +126,7 @@ class ViewCache:
     def _fetch(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _CacheEntry:
         reading = self._daemon.read(session, path, kind, **query)
         response: asyncio.Task[Value] = start_task(reading, "view", raises=RequestFailed)
-        entry, began_s, key = _CacheEntry(position_of(me), response), _now_s(), _key(path, query)
+        entry, began_s, key = _CacheEntry(store_position(me), response), _now_s(), _key(path, query)
 
         def note_end(_: asyncio.Task[Value]) -> None:
             entry.ended_s = _now_s()
@@ -141,10 +141,10 @@ def _key(path: str, query: Mapping[str, str]) -> ViewKey:
 
 
 def _is_current(entry: _CacheEntry, me: WhoAmI) -> bool:
-    return entry.position == position_of(me) and (not entry.ended_s or _now_s() < entry.ended_s + MAX_AGE_S)
+    return entry.position == store_position(me) and (not entry.ended_s or _now_s() < entry.ended_s + CACHE_TTL_S)
 
 
-def position_of(me: WhoAmI) -> tuple[int, int]:
+def store_position(me: WhoAmI) -> tuple[int, int]:
     """Return the cluster database's generation and revision from a `/v1/me` response."""
     return (me.as_of.generation, me.as_of.revision) if me.as_of is not None else (0, 0)
 

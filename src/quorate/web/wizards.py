@@ -31,24 +31,24 @@ from quorate.schema.previews import Preview
 from quorate.schema.resource_types import TypeList
 from quorate.schema.resources import NewResource
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.dialogs import Dialogs, RenderPage
-from quorate.web.pages.dialog import Dialog, Field
-from quorate.web.pages.findings import Findings, findings_of
+from quorate.web.dialogs import DialogHandler, PageRenderer
+from quorate.web.pages.dialog import Dialog, FormField
+from quorate.web.pages.findings import PreflightFindings, combine_preflight_results
 from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
 
 SERVICE_WIZARD_PATH: Final = "/make/service"
-STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
+SERVICE_WIZARD_STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
 
 OWNER_SETTINGS: Final = frozenset({"possible_owners", "preferred_owners"})
 """The settings that are derived from the choice of nodes."""
-TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
+RESOURCE_TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
 """The name prefix of the resource types, for each template that asks for a type."""
 
 
-class Wizards:
+class WizardPages:
     """Handles the wizard pages."""
 
-    def __init__(self, daemon: DaemonClient, dialogs: Dialogs, show: RenderPage) -> None:
+    def __init__(self, daemon: DaemonClient, dialogs: DialogHandler, show: PageRenderer) -> None:
         self._daemon, self._dialogs, self._show = daemon, dialogs, show
 
     async def create_service(self, session: str, summary: ClusterSummary, answers: Mapping[str, str]) -> Response:
@@ -59,18 +59,18 @@ class Wizards:
         has_node = any(answers.get(NODE_FIELD_PREFIX + node) != "never" for node in nodes)
         if not has_node:
             step = min(step, 3)  # the last step must not ignore that all nodes are excluded
-        if step == len(STEPS):
+        if step == len(SERVICE_WIZARD_STEPS):
             asked = () if answers.get("do") == "it" else service_resources(answers)
             chosen = [node for node in nodes if answers.get(NODE_FIELD_PREFIX + node) != "never"]
             note = (await self._preflight(session, asked)).unresolved(chosen)
-            warnings, _ = await self._check(session, {**answers, "lease_ms": ""})
+            warnings, _ = await self._validate_and_preview(session, {**answers, "lease_ms": ""})
             leases = summary.status.lease_choices if any(one.code == "lease_not_chosen" for one in warnings) else ()
             answers = answers if leases else {name: value for name, value in answers.items() if name != "lease_ms"}
-            return await self._dialogs.answer(session, summary, _last_step(answers, note, leases), answers)
-        problems, preview, findings = tuple[Problem, ...](), None, Findings()
+            return await self._dialogs.respond(session, summary, _last_step(answers, note, leases), answers)
+        problems, preview, findings = tuple[Problem, ...](), None, PreflightFindings()
         if step > 1:
             (problems, preview), findings = await asyncio.gather(
-                self._check(session, answers), self._preflight(session, service_resources(answers))
+                self._validate_and_preview(session, answers), self._preflight(session, service_resources(answers))
             )
         if step == 2 and not answers.get("name"):
             problems = ()  # the first field has not been filled in yet
@@ -88,7 +88,7 @@ class Wizards:
             summary,
             "groups",
             here=SERVICE_WIZARD_PATH,
-            steps=STEPS,
+            steps=SERVICE_WIZARD_STEPS,
             step=step,
             templates=SERVICE_TEMPLATES,
             template=template,
@@ -99,7 +99,7 @@ class Wizards:
             at_field=at_field,
             is_routed=any(answers.get(one.name) for one in template.questions if one.is_routing),
             findings=findings,
-            installed=await self._installed(session, template.key) if step == 2 else (),
+            installed=await self._installed_types(session, template.key) if step == 2 else (),
             problems=(
                 *(one for where, one in at_field.items() if where not in names),
                 *(() if has_node else (error("no_node_chosen"),)),
@@ -130,7 +130,7 @@ class Wizards:
         choice = next((one for one in quorum_choices(nodes) if one.key == key), None)
         if choice is None:
             return None
-        return await self._dialogs.answer(session, summary, quorum_dialog(here, choice, answers), answers)
+        return await self._dialogs.respond(session, summary, quorum_dialog(here, choice, answers), answers)
 
     async def add_node(self, session: str, summary: ClusterSummary, *, wants_token: bool) -> Response:
         """Show how to join a machine. With `wants_token`, create a token for it."""
@@ -143,14 +143,14 @@ class Wizards:
         command = "sudo quorate node join -"
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
 
-    async def _installed(self, session: str, template: str) -> tuple[str, ...]:
-        if template not in TYPE_PREFIXES:
+    async def _installed_types(self, session: str, template: str) -> tuple[str, ...]:
+        if template not in RESOURCE_TYPE_PREFIXES:
             return ()
-        prefix = TYPE_PREFIXES[template]
+        prefix = RESOURCE_TYPE_PREFIXES[template]
         found = await self._daemon.read(session, "/v1/resource-types", TypeList, text=prefix)
         return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 
-    async def _preflight(self, session: str, resources: Iterable[NewResource]) -> Findings:
+    async def _preflight(self, session: str, resources: Iterable[NewResource]) -> PreflightFindings:
         """Run the preflight checks for the resources on the nodes.
 
         A resource has no findings if its settings are incomplete, or if the user may not create it.
@@ -162,9 +162,11 @@ class Wizards:
             except RequestFailed:
                 return None
 
-        return findings_of(filter(None, await asyncio.gather(*map(check, resources))))
+        return combine_preflight_results(filter(None, await asyncio.gather(*map(check, resources))))
 
-    async def _check(self, session: str, answers: Mapping[str, str]) -> tuple[tuple[Problem, ...], Preview | None]:
+    async def _validate_and_preview(
+        self, session: str, answers: Mapping[str, str]
+    ) -> tuple[tuple[Problem, ...], Preview | None]:
         body = BatchRequest(changes=service_creation_requests(answers, service_resources(answers)))
         try:
             answer = await self._daemon.change(session, "POST", "/v1/changes", body, preview="true")
@@ -175,7 +177,7 @@ class Wizards:
 
 def _step(answers: Mapping[str, str]) -> int:
     text = answers.get("back_to") or answers.get("step") or answers.get("shown", "1")
-    return min(max(int(text), 1), len(STEPS)) if text.isascii() and text.isdigit() else 1
+    return min(max(int(text), 1), len(SERVICE_WIZARD_STEPS)) if text.isascii() and text.isdigit() else 1
 
 
 def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mapping[str, str]:
@@ -190,24 +192,24 @@ def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mappin
 def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice, ...]) -> Dialog:
     name = answers.get("name", "")
     choices = (("", "decide later"), *((str(one.lease_ms), one.words) for one in leases))
-    lease = Field("lease_ms", "Lease of the whole cluster", answers.get("lease_ms", ""), choices)
+    lease = FormField("lease_ms", "Lease of the whole cluster", answers.get("lease_ms", ""), choices)
     return Dialog(
         title="Create {}",
         name=name,
         method="POST",
         path="/v1/changes",
-        here=SERVICE_WIZARD_PATH,
-        back=f"/groups/{quote(name)}",
+        url_path=SERVICE_WIZARD_PATH,
+        return_path=f"/groups/{quote(name)}",
         command=equivalent_command(answers),
         section="groups",
         body=BatchRequest(
             changes=service_creation_requests(answers, service_resources(answers)), title=f"Create {name}"
         ),
-        kept={**_hidden_fields(answers, {"start", "lease_ms"}), "step": str(len(STEPS))},
+        hidden_fields={**_hidden_fields(answers, {"start", "lease_ms"}), "step": str(len(SERVICE_WIZARD_STEPS))},
         note=note,
-        former_step=len(STEPS) - 1,
+        previous_step=len(SERVICE_WIZARD_STEPS) - 1,
         fields=(
-            Field(
+            FormField(
                 "start",
                 "After the creation",
                 answers.get("start", "yes"),

@@ -32,7 +32,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
-from quorate.web.sign_in_pages import COOKIE
+from quorate.web.sign_in_pages import SESSION_COOKIE_NAME
 
 PASSWORD = "correct horse battery"
 OWN = {"sec-fetch-site": "same-origin"}
@@ -73,8 +73,8 @@ class Browser:
 
     async def sign_in(self, name: str, password: str = PASSWORD) -> httpx2.Response:
         answer = await self.http.post("/sign-in", data={"name": name, "password": password}, headers=OWN)
-        if cookie := re.search(rf"{COOKIE}=([^;]+)", answer.headers.get("set-cookie", "")):
-            self.http.headers["cookie"] = f"{COOKIE}={cookie[1]}"
+        if cookie := re.search(rf"{SESSION_COOKIE_NAME}=([^;]+)", answer.headers.get("set-cookie", "")):
+            self.http.headers["cookie"] = f"{SESSION_COOKIE_NAME}={cookie[1]}"
         return answer
 
     async def page(self, path: str) -> ListPage:

@@ -2,7 +2,7 @@
 
 An instance exists as long as it has an assignment: phase *run* starts it, and *hold* stops it. The assignment is
 deleted after the node has reported the stop, or was lost and fenced as the group requires. A new instance starts only
-while fewer than `copies` others may be active.
+while fewer than `instances` others may be active.
 
 Every transaction with assignments is guarded by the one before it. Otherwise a late transaction and a newer one could
 each start the last allowed instance (design §4 rule 14).

@@ -14,7 +14,7 @@ from quorate.model.text.amounts import format_amount, parse_amount
 from quorate.schema.fencing import FenceDeviceChange, FenceDeviceView, NewFenceDevice
 from quorate.schema.users import PasswordRequest
 from quorate.web.pages.alerts import STORED_SECRET_HINT
-from quorate.web.pages.dialog import Dialog, Field, Form
+from quorate.web.pages.dialog import Dialog, Form, FormField
 from quorate.web.pages.settings import parse_value
 
 _ROLES: Final = (
@@ -24,15 +24,15 @@ _ROLES: Final = (
 )
 _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5", "fence_pve", "fence_virsh")
 _ACTIONS: Final = (("off", "power it off"), ("reboot", "restart it"))
-PLUG_PREFIX: Final = "plug:"
+PLUG_FIELD_PREFIX: Final = "plug:"
 """Name prefix of the form fields that hold a node's plug on a fence device."""
 
 
-class _Number(LocalValue):
+class _NumericSetting(LocalValue):
     name: str
     option: str
     unit: str
-    words: str
+    label: str
     hint: str
 
     def text(self, device: NewFenceDevice | FenceDeviceView) -> str:
@@ -40,11 +40,15 @@ class _Number(LocalValue):
         return format_amount(getattr(device, self.name), self.unit)
 
 
-_NUMBERS: Final = (
-    _Number("level", "--level", "", "Level", "1 to 9; a higher level is used only if the level before it fails"),
-    _Number("delay_ms", "--delay", "ms", "Delay", "a node that returns in this time is not powered off"),
-    _Number("retries", "--retries", "", "Retries", "how often a failed call of the agent is repeated"),
-    _Number("timeout_s", "--call-timeout", "s", "Call timeout", "after this time, a call of the agent has failed"),
+_NUMERIC_SETTINGS: Final = (
+    _NumericSetting(
+        "level", "--level", "", "Level", "1 to 9; a higher level is used only if the level before it fails"
+    ),
+    _NumericSetting("delay_ms", "--delay", "ms", "Delay", "a node that returns in this time is not powered off"),
+    _NumericSetting("retries", "--retries", "", "Retries", "how often a failed call of the agent is repeated"),
+    _NumericSetting(
+        "timeout_s", "--call-timeout", "s", "Call timeout", "after this time, a call of the agent has failed"
+    ),
 )
 _DEFAULTS: Final = NewFenceDevice(name="", agent="", plugs={})
 
@@ -57,15 +61,17 @@ def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
         name=name,
         method="PUT",
         path=f"/v1/users/{quote(who, safe='')}/password",
-        here=here,
-        back="/users",
+        url_path=here,
+        return_path="/users",
         command=shlex.join(("quorate", "user", "password", who or "NAME", "--role", role)),
         section="settings",
         body=PasswordRequest(password=password, role=role),
         fields=(
-            *(() if name else (Field("name", "Name", who),)),
-            Field("role", "Role", role, _ROLES),
-            Field("password", "New password" if name else "Password", password, (), "at least 12 characters", (), True),
+            *(() if name else (FormField("name", "Name", who),)),
+            FormField("role", "Role", role, _ROLES),
+            FormField(
+                "password", "New password" if name else "Password", password, (), "at least 12 characters", (), True
+            ),
         ),
         note="The sessions of this user end." if name else "If the name exists, it gets this password and role.",
         problems=() if who else (error("answer_missing", where="name"),),
@@ -79,13 +85,14 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
     agent = form.get("agent", current.agent if current else "").strip()
     action = form.get("action", current.action if current else "")
     typed = {
-        node: form.get(PLUG_PREFIX + node, current.plugs.get(node, "") if current else "").strip() for node in nodes
+        node: form.get(PLUG_FIELD_PREFIX + node, current.plugs.get(node, "") if current else "").strip()
+        for node in nodes
     }
     text = form.get("parameters", shlex.join(_pairs(current.parameters if current else {})))
-    parameters, problems = _parameters(text)
-    needed = {"name": name, "agent": agent, PLUG_PREFIX + next(iter(typed)): any(typed.values())}
+    parameters, problems = _parse_parameters(text)
+    needed = {"name": name, "agent": agent, PLUG_FIELD_PREFIX + next(iter(typed)): any(typed.values())}
     problems += tuple(error("answer_missing", where=field) for field, value in needed.items() if not value)
-    texts, numbers, invalid = _numbers(current, form)
+    texts, numbers, invalid = _parse_numbers(current, form)
     problems += invalid
     secrets = {"password": form["password"]} if form.get("password") else {}
     wanted = NewFenceDevice(
@@ -103,37 +110,39 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
         name="",
         method="POST",
         path="/v1/fence",
-        here=here,
-        back="/fencing",
+        url_path=here,
+        return_path="/fencing",
         command=_command(
             "create",
             wanted,
             "--agent",
             agent or "AGENT",
             *_options("--node", wanted.plugs),
-            *_changed(wanted, _DEFAULTS),
+            *_changed_options(wanted, _DEFAULTS),
         ),
         section="settings",
         body=wanted,
         fields=(
-            *(() if current else (Field("name", "Name", name),)),
-            Field("agent", "Fence agent", agent, hint="must be installed on every node", suggestions=_AGENTS),
-            Field("parameters", "Parameters", text, hint="such as ip=10.0.0.12 username=admin", is_long=True),
-            Field("password", "Password", secrets.get("password", ""), hint=stored, is_secret=True),
-            Field("action", "If a node is unreachable", action, _ACTIONS),
+            *(() if current else (FormField("name", "Name", name),)),
+            FormField("agent", "Fence agent", agent, hint="must be installed on every node", suggestions=_AGENTS),
+            FormField("parameters", "Parameters", text, hint="such as ip=10.0.0.12 username=admin", is_long=True),
+            FormField("password", "Password", secrets.get("password", ""), hint=stored, is_secret=True),
+            FormField("action", "If a node is unreachable", action, _ACTIONS),
             *(
-                Field(PLUG_PREFIX + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes")
+                FormField(
+                    PLUG_FIELD_PREFIX + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes"
+                )
                 for node, plug in typed.items()
             ),
             *(
-                Field(
+                FormField(
                     one.name,
-                    one.words,
+                    one.label,
                     texts[one.name],
                     hint=f"{one.hint}; default: {one.text(_DEFAULTS)}",
                     section="Order and times",
                 )
-                for one in _NUMBERS
+                for one in _NUMERIC_SETTINGS
             ),
         ),
         note="Test the device afterwards.",
@@ -157,7 +166,7 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
             *(("--agent", wanted.agent) if wanted.agent != current.agent else ()),
             *(_options("--node", wanted.plugs) if wanted.plugs != current.plugs else ()),
             *(("--action", wanted.action) if wanted.action != current.action else ()),
-            *_changed(wanted, current),
+            *_changed_options(wanted, current),
             *_options("--set", dict.fromkeys(removed, "")),
         ),
         body=FenceDeviceChange(
@@ -174,10 +183,12 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
     )
 
 
-def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
+def _parse_numbers(
+    current: FenceDeviceView | None, form: Form
+) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
     """Parse the numeric fields into (texts, values, problems). An empty field means the default."""
     texts, numbers, problems = dict[str, str](), dict[str, int](), list[Problem]()
-    for one in _NUMBERS:
+    for one in _NUMERIC_SETTINGS:
         shown = one.text(current) if current and one.text(current) != one.text(_DEFAULTS) else ""
         text = texts[one.name] = form.get(one.name, shown).strip()
         value = parse_amount(text, one.unit, bare="s") if one.unit else parse_value("integer", text)
@@ -189,12 +200,12 @@ def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str
     return texts, numbers, tuple(problems)
 
 
-def _changed(wanted: NewFenceDevice, before: NewFenceDevice | FenceDeviceView) -> list[str]:
-    differing = (one for one in _NUMBERS if one.text(wanted) != one.text(before))
+def _changed_options(wanted: NewFenceDevice, before: NewFenceDevice | FenceDeviceView) -> list[str]:
+    differing = (one for one in _NUMERIC_SETTINGS if one.text(wanted) != one.text(before))
     return [word for one in differing for word in (one.option, one.text(wanted).replace(" ", ""))]
 
 
-def _parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
+def _parse_parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
     """Secrets are rejected here, because they have a separate field."""
     try:
         words = shlex.split(text)

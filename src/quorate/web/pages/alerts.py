@@ -11,7 +11,7 @@ from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.output.alerts import deliveries_text, receiver_target
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
-from quorate.web.pages.dialog import Dialog, Field, Form
+from quorate.web.pages.dialog import Dialog, Form, FormField
 
 _MODES: Final[tuple[tuple[AlertMode, str], ...]] = (
     ("mail", "mail"),
@@ -46,7 +46,7 @@ class AlertRow(LocalValue):
     next_step: str
     ended: str
     """When the problem ended, or "" if it is ongoing."""
-    told: str
+    deliveries: str
 
 
 class AlertsPage(LocalValue):
@@ -70,7 +70,7 @@ def _row(summary: ClusterSummary, alert: AlertView) -> AlertRow:
 
 def new_receiver_dialog(here: str, form: Form) -> Dialog:
     """Return the dialog that creates an alert receiver."""
-    wanted = _from_form(form, NewAlertReceiver(name=form.get("name", "").strip(), mode="mail"))
+    wanted = _apply_form(form, NewAlertReceiver(name=form.get("name", "").strip(), mode="mail"))
     target = wanted.target or ("-" if "url" in wanted.secrets else "TARGET")
     options = _options(wanted, NewAlertReceiver(name="", mode=wanted.mode, target=wanted.target))
     argv = ("quorate", "alert", "create", wanted.name or "NAME", f"--{wanted.mode}", target, *options)
@@ -79,12 +79,12 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
         name="",
         method="POST",
         path="/v1/alert-receivers",
-        here=here,
-        back="/alerts",
+        url_path=here,
+        return_path="/alerts",
         command=shlex.join(argv),
         section="settings",
         body=wanted,
-        fields=(Field("name", "Name", wanted.name), *_fields(wanted)),
+        fields=(FormField("name", "Name", wanted.name), *_fields(wanted)),
         role="administrator",
     )
 
@@ -92,14 +92,14 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
 def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, form: Form) -> Dialog:
     """Return the dialog that changes an alert receiver. An empty secret field keeps the stored secret."""
     current = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
-    wanted = _from_form(form, current)
+    wanted = _apply_form(form, current)
     return Dialog(
         title="Change receiver {}",
         name=receiver.name,
         method="PATCH",
         path=path,
-        here=here,
-        back="/alerts",
+        url_path=here,
+        return_path="/alerts",
         command=shlex.join(("quorate", "alert", "set", receiver.name, *_options(wanted, current))),
         section="settings",
         body=AlertReceiverChange(secrets=dict(wanted.secrets), **{name: getattr(wanted, name) for name in _SETTINGS}),
@@ -108,7 +108,7 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
     )
 
 
-def _from_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
+def _apply_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
     way = next((one for one, _ in _MODES if one == form.get("way")), current.mode)
     return replace(
         current,
@@ -128,18 +128,18 @@ def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[st
         yield from ("--secret-file", f"{name}=FILE")
 
 
-def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[Field, ...]:
+def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[FormField, ...]:
     """`stored` holds the names of the secrets that are already set."""
     way, server_hint = wanted.mode, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (
-        Field("way", "Gets messages by", way, _MODES),
-        Field("target", _TARGETS[way], wanted.target),
-        Field("severity", "Is told about", wanted.severity, _SEVERITIES),
-        *((Field("server", "Mail server", wanted.server, hint=server_hint),) if way == "mail" else ()),
-        *((Field("user", users[way], wanted.user),) if way in users else ()),
+        FormField("way", "Gets messages by", way, _MODES),
+        FormField("target", _TARGETS[way], wanted.target),
+        FormField("severity", "Is told about", wanted.severity, _SEVERITIES),
+        *((FormField("server", "Mail server", wanted.server, hint=server_hint),) if way == "mail" else ()),
+        *((FormField("user", users[way], wanted.user),) if way in users else ()),
         *(
-            Field(
+            FormField(
                 name,
                 words,
                 wanted.secrets.get(name, ""),

@@ -6,16 +6,16 @@ from quorate.model.base import LocalValue
 from quorate.model.text.formatting import capitalize_sentence, humanize_identifier, pluralize
 from quorate.output.availability import downtime_text, duration_text, uptime_text
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
-from quorate.web.pages.pagination import MAX_ROWS
+from quorate.web.pages.pagination import MAX_ROWS_PER_PAGE
 
 
 class AvailabilityRow(LocalValue):
     """One group's availability in one month."""
 
     group: str
-    worked: str
+    uptime: str
     """The uptime, in percent."""
-    away: str
+    downtime: str
     """The downtime: how long the group did not work although it should have."""
     causes: tuple[tuple[str, str], ...]
     """Each cause of downtime, with its total duration."""
@@ -25,9 +25,9 @@ class AvailabilityPage(LocalValue):
     """One page of groups for a month, lowest availability first."""
 
     month: str
-    former: str
+    previous_month: str
     """The previous month, or "" if nothing is recorded for this one."""
-    following: str
+    next_month: str
     """The next month, or "" if it has not started."""
     summary: str
     rows: tuple[AvailabilityRow, ...]
@@ -42,15 +42,15 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
     """
     wanted = [one for one in found.groups if text.casefold() in one.group.casefold()]
     begin = next((number for number, one in enumerate(wanted, 1) if one.group == after), 0)
-    page = wanted[begin : begin + MAX_ROWS]
+    page = wanted[begin : begin + MAX_ROWS_PER_PAGE]
     interrupted = sum(one.interrupted_s > 0 for one in found.groups)
     return AvailabilityPage(
         month=found.month,
-        former=_add_months(found.month, -1) if found.groups else "",
-        following=_add_months(found.month, 1) if found.month < now else "",
+        previous_month=_add_months(found.month, -1) if found.groups else "",
+        next_month=_add_months(found.month, 1) if found.month < now else "",
         summary=f"{pluralize(interrupted, 'group')} {'was' if interrupted == 1 else 'were'} interrupted.",
         rows=tuple(map(availability_row, page)),
-        last=page[-1].group if len(wanted) > begin + MAX_ROWS else "",
+        last=page[-1].group if len(wanted) > begin + MAX_ROWS_PER_PAGE else "",
     )
 
 

@@ -19,25 +19,25 @@ from quorate.schema.changes import BatchRequest, ChangeRequest
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
 from quorate.web.pages.settings import (
     ValueChanges,
-    by_section,
-    command_to_set,
-    definition_of,
+    format_set_command,
     format_setting,
     label,
     parse_value,
     section_of,
+    setting_definition,
+    sort_by_section,
     value_changes,
 )
 
 Form = Mapping[str, str]
 NODE_STOP_VERBS: Final = frozenset(("stop", "restart", "evict"))
-MOVE_BACK: Final = "move-back"
+MOVE_BACK_VERB: Final = "move-back"
 """The verb of the bulk action that moves groups back to their previous nodes."""
-SETTING_PREFIX: Final = "set:"
+SETTING_FIELD_PREFIX: Final = "set:"
 """Name prefix of the form fields for a resource type's properties, which can have any name."""
 
 
-class Field(LocalValue):
+class FormField(LocalValue):
     """One field of a dialog: a drop-down list if it has `values`, otherwise a text input."""
 
     name: str
@@ -65,25 +65,25 @@ class Dialog(LocalValue):
     method: str
     path: str
     """The API path."""
-    here: str
+    url_path: str
     """The URL path of this dialog."""
-    back: str
+    return_path: str
     """The path of the page to return to afterwards."""
     command: str
     """The equivalent CLI command."""
     section: str
     body: Mapping[str, object] | Value = {}
     query: Mapping[str, str] = {}
-    fields: tuple[Field, ...] = ()
+    fields: tuple[FormField, ...] = ()
     note: str = ""
-    kept: Mapping[str, str] = {}
+    hidden_fields: Mapping[str, str] = {}
     """Values from previous pages, which the dialog resubmits as hidden fields."""
-    former_step: int = 0
+    previous_step: int = 0
     """The wizard step that the user can go back to, or 0."""
     role: str = "operator"
     typed_name: str = ""
     """A name that the user must type to confirm, because the change is irreversible."""
-    ends_object: bool = False
+    deletes_object: bool = False
     """True if the change deletes the object, and with it its page."""
     undo: str = ""
     """The URL path of a dialog that undoes the change. If empty, a revert from the history may still work."""
@@ -99,7 +99,7 @@ class Dialog(LocalValue):
     """For a revert dialog, the old and new values of the change that is being reverted."""
 
     @property
-    def what(self) -> str:
+    def full_title(self) -> str:
         """Return the title with the object's name filled in."""
         return self.title.replace("{}", self.name)
 
@@ -124,14 +124,14 @@ def _action_dialog(
     choices = action.choices(nodes)
     offered = {one.name: [value for value, _ in one.values] for one in choices}
     form = {**form, **{key: values[0] for key, values in offered.items() if form.get(key) not in values}}
-    chosen = tuple(Field(one.name, one.label, form[one.name], one.values) for one in choices)
+    chosen = tuple(FormField(one.name, one.label, form[one.name], one.values) for one in choices)
     return Dialog(
         title=action.title,
         name=name,
         method=action.method,
         path="/".join(("/v1", *(quote(part, safe="") for part in action_path(kind, name, verb)))),
-        here=here,
-        back=f"/{kind if kind != 'resources' else 'groups'}"
+        url_path=here,
+        return_path=f"/{kind if kind != 'resources' else 'groups'}"
         if action.deletes_object
         else f"/{kind}/{quote(name, safe='')}",
         command=command_line(kind, name, verb, action, form),
@@ -139,31 +139,33 @@ def _action_dialog(
         body=action.body({**form, "object": name}),
         query={**action.query, **(action.override_query if form.get(OVERRIDE_FIELD) else {})},
         fields=chosen,
-        kept={OVERRIDE_FIELD: "yes"} if form.get(OVERRIDE_FIELD) else {},
-        note=f"{action.note}{_votes_left(summary, name)}"
+        hidden_fields={OVERRIDE_FIELD: "yes"} if form.get(OVERRIDE_FIELD) else {},
+        note=f"{action.note}{_remaining_voters_text(summary, name)}"
         if kind == "nodes" and verb in NODE_STOP_VERBS
         else action.note,
         role=action.role,
         typed_name=name if action.is_irreversible else "",
-        ends_object=action.deletes_object,
-        undo=_undo(kind, name, verb, action, summary),
+        deletes_object=action.deletes_object,
+        undo=_undo_dialog_path(kind, name, verb, action, summary),
         has_change_id=not action.runs_on_named_node,
         has_override=bool(action.override) and not form.get(OVERRIDE_FIELD),
         fenced_node=name if verb == "fence" else "",
     )
 
 
-def _votes_left(summary: ClusterSummary, node: str) -> str:
+def _remaining_voters_text(summary: ClusterSummary, node: str) -> str:
     store = summary.status.store
     if node not in store.voters_up:
         return ""
     return f" Without its vote, {len(store.voters_up) - 1} voters are up. The majority is {store.majority} now."
 
 
-def _undo(kind: ObjectKind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
+def _undo_dialog_path(kind: ObjectKind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
     here = f"/{kind}/{quote(name, safe='')}"
     if verb == "move":
-        return _path_back([(one.name, one.owner) for one in summary.status.groups if one.name == name and one.owner])
+        return _move_back_path(
+            [(one.name, one.owner) for one in summary.status.groups if one.name == name and one.owner]
+        )
     return f"{here}/{action.opposite}" if action.opposite else ""
 
 
@@ -172,7 +174,7 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
 
     The form field `group` lists the groups. With the verb `move-back`, the field `to` names one node per group.
     """
-    names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK
+    names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK_VERB
     verb = "move" if is_back else verb
     action = ACTIONS.get(("groups", verb))
     nodes = tuple(form.get("to", "").split(",")) if is_back else (form.get("to", ""),) * len(names)
@@ -192,22 +194,22 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
         title=title,
         name=pluralize(len(names), "group"),
         path="/v1/changes",
-        back="/groups",
+        return_path="/groups",
         command="\n".join(command_line("groups", name, verb, action, given) for name, given in forms.items()),
         body=BatchRequest(changes=requests, title=title.replace("{}", pluralize(len(names), "group"))),
         fields=() if is_back else one.fields,
-        kept={"group": ",".join(names)} | ({"to": ",".join(nodes)} if is_back else {}),
-        undo=_path_back(owners) if verb == "move" else opposite,
+        hidden_fields={"group": ",".join(names)} | ({"to": ",".join(nodes)} if is_back else {}),
+        undo=_move_back_path(owners) if verb == "move" else opposite,
         has_override=False,
     )
 
 
-def _path_back(groups: Sequence[tuple[str, str]]) -> str:
+def _move_back_path(groups: Sequence[tuple[str, str]]) -> str:
     """Return the URL path of the dialog that moves each group to its paired node, or "" without groups."""
     if len(groups) < 2:
         return next((f"/groups/{quote(name)}/move?{urlencode({'to': node})}" for name, node in groups), "")
     names, nodes = (",".join(found) for found in zip(*groups, strict=True))
-    return f"/several/{MOVE_BACK}?{urlencode({'group': names, 'to': nodes})}"
+    return f"/several/{MOVE_BACK_VERB}?{urlencode({'group': names, 'to': nodes})}"
 
 
 def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyView], form: Form) -> Dialog:
@@ -221,19 +223,21 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
         name=about.removesuffix(" of "),
         method="PATCH",
         path="/v1/properties",
-        here=here,
-        back=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
-        command=command_to_set(kind, name, changed),
+        url_path=here,
+        return_path=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
+        command=format_set_command(kind, name, changed),
         section="settings" if kind == "cluster" else "",
         body=SetPropertiesRequest(objects=(ObjectPropertiesRequest(kind=kind, name=name, properties=values),)),
-        fields=tuple(setting_field(kind, one, texts[one.name]) for one in by_section(known)),
+        fields=tuple(setting_field(kind, one, texts[one.name]) for one in sort_by_section(known)),
         role="administrator",
     )
 
 
 def entered_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
     """Return the text of each setting's form field: the user's input, or else the current value."""
-    return {one.name: form.get(SETTING_PREFIX + one.name, format_setting(kind, one.name, one.value)) for one in known}
+    return {
+        one.name: form.get(SETTING_FIELD_PREFIX + one.name, format_setting(kind, one.name, one.value)) for one in known
+    }
 
 
 def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[str, str]) -> dict[str, str]:
@@ -241,9 +245,9 @@ def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[st
     return {one.name: texts[one.name] for one in known if texts[one.name] != format_setting(kind, one.name, one.value)}
 
 
-def setting_field(kind: str, known: PropertyView, text: str) -> Field:
+def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
     """Return the form field for a property that all objects of this kind have, filled with `text`."""
-    definition, low, high = definition_of(kind, known.name), known.minimum, known.maximum
+    definition, low, high = setting_definition(kind, known.name), known.minimum, known.maximum
     named = tuple(word for _, word in definition.named_numbers) if definition is not None else ()
     choices, limits = known.choices or (("yes", "no") if known.kind == "boolean" else ()), ""
     if low is not None and high is not None:
@@ -252,8 +256,8 @@ def setting_field(kind: str, known: PropertyView, text: str) -> Field:
         elif high != NEVER_MS:
             limits = f"{format_amount(low, known.unit)} to {format_amount(high, known.unit)}"
     default = format_setting(kind, known.name, known.default)
-    return Field(
-        SETTING_PREFIX + known.name,
+    return FormField(
+        SETTING_FIELD_PREFIX + known.name,
         label(known.name),
         text,
         (("", "default"), *((value, value) for value in choices)) if choices else (),
@@ -287,7 +291,7 @@ def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
     owners = {group.name: group.owner for group in summary.status.groups}
     up = {node.name for node in summary.status.nodes if node.state == "up"}
     left = [one for one in past.moved_groups if one.previous_owner in up and one.previous_owner != one.owner]
-    return _path_back([(one.group, one.previous_owner) for one in left if owners.get(one.group) == one.owner])
+    return _move_back_path([(one.group, one.previous_owner) for one in left if owners.get(one.group) == one.owner])
 
 
 def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
@@ -299,13 +303,13 @@ def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
         name=f"change {past.revision}",
         method="POST",
         path=f"/v1/history/{past.revision}/revert",
-        here=here,
-        back="/changes",
+        url_path=here,
+        return_path="/changes",
         command=shlex.join(argv),
         section="changes",
         body={"force": force},
         fields=(
-            Field(
+            FormField(
                 "force",
                 "If somebody has changed the same settings later",
                 form.get("force", ""),

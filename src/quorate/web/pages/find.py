@@ -20,7 +20,7 @@ VERB_ALIASES: Final = {
     ("nodes", "delete"): "evict",
 }
 """Synonyms that users type for actions."""
-PAGES: Final = frozenset(
+SEARCHABLE_PAGES: Final = frozenset(
     {"alerts", "availability", "changes", "drills", "fencing", "incidents", "networks", "quorum", "settings", "users"}
 )
 """The pages that users can open by name."""
@@ -38,7 +38,7 @@ class SearchResult(LocalValue):
         return "/networks" if self.kind == "networks" else f"/{self.kind}/{quote(self.name, safe='')}"
 
 
-def find(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
+def find_objects(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
     """Return the objects whose names contain the text."""
     names: list[tuple[ObjectKind | Literal["networks"], str]] = [("groups", group.name) for group in status.groups]
     names += [("nodes", node.name) for node in status.nodes]
@@ -48,9 +48,9 @@ def find(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
     return tuple(SearchResult(kind, name) for kind, name in names if wanted in name.casefold())
 
 
-def _by_name(status: ClusterStatus) -> dict[str, SearchResult]:
+def _objects_by_name(status: ClusterStatus) -> dict[str, SearchResult]:
     """A resource with a unique name is also listed without its group prefix. Keys are lowercase."""
-    objects = {found.name.casefold(): found for found in reversed(find(status, ""))}
+    objects = {found.name.casefold(): found for found in reversed(find_objects(status, ""))}
     counts = Counter(name.rpartition("/")[2] for name in objects)
     return {own: found for name, found in objects.items() if counts[own := name.rpartition("/")[2]] == 1} | objects
 
@@ -58,7 +58,7 @@ def _by_name(status: ClusterStatus) -> dict[str, SearchResult]:
 def find_page(text: str) -> str:
     """Return the path of the page with this name, or "" if there is none."""
     name = text.strip().casefold()
-    return f"/{name}" if name in PAGES else ""
+    return f"/{name}" if name in SEARCHABLE_PAGES else ""
 
 
 def split_settings_query(status: ClusterStatus, text: str) -> tuple[SearchResult | None, str]:
@@ -68,7 +68,7 @@ def split_settings_query(status: ClusterStatus, text: str) -> tuple[SearchResult
     meant.
     """
     words = text.split()
-    objects = _by_name(status)
+    objects = _objects_by_name(status)
     named = next((word for word in words if word.casefold() in objects), None)
     if named is None:
         return None, text
@@ -88,7 +88,7 @@ def find_settings(settings: Iterable[PropertyView], text: str) -> tuple[Property
 def find_action(status: ClusterStatus, text: str) -> str:
     """Return the path of the dialog for a text such as `move web-shop to n3`, or "" if none matches."""
     words = text.split()
-    objects = _by_name(status)
+    objects = _objects_by_name(status)
     named = [objects[word.casefold()] for word in words if word.casefold() in objects]
     verbs = [word.casefold() for word in words if word.casefold() not in objects]
     if not named or not verbs:

@@ -9,51 +9,51 @@ from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.schema.can_run import PreflightCheckView, ResourcePreflightResponse
 
 
-class Finding(LocalValue):
+class PreflightFinding(LocalValue):
     """The result of one preflight check of a setting."""
 
     what: str
     passed: bool
-    lacking: tuple[str, ...] = ()
+    failing_nodes: tuple[str, ...] = ()
     """The nodes that fail the check while others pass, so that they can be excluded."""
 
 
-class Findings(LocalValue):
+class PreflightFindings(LocalValue):
     """The results of the preflight checks for all settings of a new service."""
 
     checks: tuple[PreflightCheckView, ...] = ()
-    silent: tuple[str, ...] = ()
+    unresponsive_nodes: tuple[str, ...] = ()
     """The nodes that timed out."""
 
-    def at(self, setting: str) -> tuple[Finding, ...]:
+    def for_setting(self, setting: str) -> tuple[PreflightFinding, ...]:
         """Return the findings for one setting. Passed checks are reported only if none failed."""
         about = [check for check in self.checks if check.property == setting]
-        if wrong := [check for check in about if not check.passed]:
-            return tuple(map(_finding, wrong))
+        if failures := [check for check in about if not check.passed]:
+            return tuple(map(_finding, failures))
         what = ". ".join(capitalize_sentence(check.what) for check in about)
-        return (Finding(what, passed=True),) if about else ()
+        return (PreflightFinding(what, passed=True),) if about else ()
 
     @property
-    def wrong(self) -> tuple[Finding, ...]:
+    def failures(self) -> tuple[PreflightFinding, ...]:
         """Return all failed checks."""
         return tuple(_finding(check) for check in self.checks if not check.passed)
 
     def unresolved(self, nodes: Collection[str]) -> str:
         """Describe the preflight checks that failed or timed out on `nodes`. Return "" if there are none."""
-        wrong = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
-        if silent := [node for node in self.silent if node in nodes]:
-            wrong.append(f"it is not known if the service can run on {join_names(silent)}")
-        return " ".join(f"{capitalize_sentence(what)}." for what in wrong)
+        failures = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
+        if unresponsive_nodes := [node for node in self.unresponsive_nodes if node in nodes]:
+            failures.append(f"it is not known if the service can run on {join_names(unresponsive_nodes)}")
+        return " ".join(f"{capitalize_sentence(what)}." for what in failures)
 
 
-def findings_of(responses: Iterable[ResourcePreflightResponse]) -> Findings:
+def combine_preflight_results(responses: Iterable[ResourcePreflightResponse]) -> PreflightFindings:
     """Combine the preflight responses for all resources of a service."""
     heard = tuple(responses)
     silent = dict.fromkeys(node for response in heard for node in response.unreachable)
     checks = tuple(check for answer in heard for check in answer.checks if check.passed_on or check.failed_on)
-    return Findings(checks, tuple(silent))
+    return PreflightFindings(checks, tuple(silent))
 
 
-def _finding(check: PreflightCheckView) -> Finding:
+def _finding(check: PreflightCheckView) -> PreflightFinding:
     can_exclude = bool(check.passed_on) and not check.is_shared
-    return Finding(check.what, passed=False, lacking=check.failed_on if can_exclude else ())
+    return PreflightFinding(check.what, passed=False, failing_nodes=check.failed_on if can_exclude else ())

@@ -33,11 +33,11 @@ from quorate.schema.objects import (
     ReplicationView,
     ResourceView,
 )
-from quorate.web.pages.pagination import MAX_ROWS
+from quorate.web.pages.pagination import MAX_ROWS_PER_PAGE
 from quorate.web.pages.problem_panel import LogExcerpt, ProblemPanel, group_panel
 from quorate.web.pages.settings import format_value
 
-MAX_COLUMNS: Final = 16
+MAX_NODE_COLUMNS: Final = 16
 _PLACEMENT: Final = {
     "priority": "Priority",
     "preferred_site": "Preferred site",
@@ -54,31 +54,31 @@ class GroupRow(LocalValue):
     """A row of the group list."""
 
     name: str
-    sign: Badge
+    badge: Badge
     owner: str
     at_risk: bool
     next_node: str
     """The node that the forecast predicts would take over if the owner were lost."""
-    could: frozenset[str]
+    eligible_nodes: frozenset[str]
     """The nodes on which the group could run now."""
     since: str
     priority: PropertyValue
     addresses: tuple[str, ...]
-    place: str
+    location: str
     """A description of where a cloned group runs. Empty for other groups."""
-    copies: dict[str, str] | None
+    instances: dict[str, str] | None
     """The state of the instance on each node, or None if the group is not cloned."""
 
 
-class GroupRows(LocalValue):
+class GroupListPage(LocalValue):
     """One page of the groups that match the filter, with counts per category."""
 
     rows: tuple[GroupRow, ...]
-    found: int
+    matching: int
     """The number of groups that match the filter, across all pages."""
     last: str
     """The name of the last group on this page, or "" if this is the last page."""
-    shown: str
+    category: str
     text: str
     total: int
     unserved: int
@@ -93,12 +93,12 @@ class GroupRows(LocalValue):
 
 def has_node_columns(summary: ClusterSummary) -> bool:
     """Return True if the cluster is small enough for one column per node in the group list."""
-    return len(summary.status.nodes) <= MAX_COLUMNS and len(summary.status.groups) <= MAX_ROWS
+    return len(summary.status.nodes) <= MAX_NODE_COLUMNS and len(summary.status.groups) <= MAX_ROWS_PER_PAGE
 
 
-def group_rows(
+def group_list_page(
     summary: ClusterSummary, places: PlacementOptionsList | None, text: str, shown: str, after: str
-) -> GroupRows:
+) -> GroupListPage:
     """Return the groups whose name, owner, state, address or resource type contains `text`.
 
     `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page starts after the group `after`.
@@ -116,8 +116,8 @@ def group_rows(
         and any(wanted in word.casefold() for word in _search_terms(group))
     ]
     # If all groups on this page have been deleted, show the last remaining ones.
-    following = [group for group in found if group.name > after] or found[-MAX_ROWS:]
-    page = following[:MAX_ROWS]
+    following = [group for group in found if group.name > after] or found[-MAX_ROWS_PER_PAGE:]
+    page = following[:MAX_ROWS_PER_PAGE]
     could = {one.group: frozenset(one.eligible) for one in places.groups} if places is not None else {}
     rows = tuple(
         GroupRow(
@@ -135,10 +135,10 @@ def group_rows(
         )
         for group in page
     )
-    return GroupRows(
+    return GroupListPage(
         rows,
         len(found),
-        page[-1].name if len(following) > MAX_ROWS else "",
+        page[-1].name if len(following) > MAX_ROWS_PER_PAGE else "",
         shown,
         text,
         len(groups),
@@ -171,7 +171,7 @@ class ResourceRow(LocalValue):
     """A row of the resource table on a group's page."""
 
     name: str
-    sign: Badge
+    badge: Badge
     type: str
     detail: str
     since: str
@@ -190,7 +190,7 @@ class GroupPage(LocalValue):
     """The content of a group's page."""
 
     name: str
-    sign: Badge
+    badge: Badge
     taken_offline: str
     """Who took the group offline and when, or "" if it is not offline by request."""
     owner: str
@@ -198,7 +198,7 @@ class GroupPage(LocalValue):
     is_wanted: bool
     """True if the desired state is online."""
     is_running: bool
-    trouble: ProblemPanel | None
+    problem_panel: ProblemPanel | None
     headline: str
     """Empty if the problem panel shows the headline, or if it may be stale."""
     why: tuple[str, ...]
@@ -208,10 +208,10 @@ class GroupPage(LocalValue):
     replication: ReplicationView | None
     replica_notes: tuple[tuple[str, str], ...]
     """The lag and the notes of each replica, as text."""
-    places: tuple[PlacementRow, ...]
-    place: str
+    placements: tuple[PlacementRow, ...]
+    location: str
     """A description of where a cloned group runs. Empty for other groups."""
-    copies: tuple[tuple[CloneInstanceView, Badge], ...]
+    instances: tuple[tuple[CloneInstanceView, Badge], ...]
     settings: tuple[tuple[str, str], ...]
     history: tuple[ActivityEntry, ...]
 
@@ -230,19 +230,19 @@ def group_page(
     states = {node.name: node.state for node in summary.status.nodes}
     trouble = group_panel(summary, group, found, log)
     is_told = trouble is not None and trouble.headline == found.headline
-    ordered, lanes, lines = _in_start_order(dependencies.resources)
+    ordered, lanes, lines = _dependency_layout(dependencies.resources)
     sign = group_badge(group.state, group.desired_state, is_stale=summary.is_stale)
     taken = taken_offline_text(summary.clock, changes, group.name) if sign[0] == "off" else ""
     resources = {resource.name: resource for resource in group.resources}
     return GroupPage(
         name=group.name,
-        sign=(sign[0], "offline") if taken else sign,
+        badge=(sign[0], "offline") if taken else sign,
         taken_offline=taken,
         owner=group.owner,
         since=summary.clock.when(group.since) if group.since else "",
         is_wanted=group.desired_state == "online",
         is_running=group.state == "online",
-        trouble=trouble,
+        problem_panel=trouble,
         headline="" if is_told or summary.is_stale else found.headline,
         why=found.why_here if is_told else (*found.why_not_running, *found.why_here, *found.waits_for, *found.due_now),
         resources=tuple(_resource_row(summary, resources[name]) for name in ordered if name in resources),
@@ -252,7 +252,7 @@ def group_page(
         replica_notes=tuple((lag_text(one), replica_notes_text(one)) for one in group.replication.replicas)
         if group.replication
         else (),
-        places=tuple(
+        placements=tuple(
             PlacementRow(
                 one.node,
                 "down" if states.get(one.node) == "down" else "here" if one.owner else "yes" if one.rank else "no",
@@ -260,8 +260,8 @@ def group_page(
             )
             for one in sorted(found.nodes, key=lambda one: one.node)
         ),
-        place=location_text(group) if group.instances else "",
-        copies=tuple(
+        location=location_text(group) if group.instances else "",
+        instances=tuple(
             (
                 one,
                 group_badge(one.state, "online", is_stale=summary.is_stale)
@@ -270,7 +270,7 @@ def group_page(
             )
             for one in (group.instances.nodes if group.instances else ())
         ),
-        settings=_settings(group, len(summary.status.nodes)),
+        settings=_placement_settings(group, len(summary.status.nodes)),
         history=tuple(recent_activity(summary.clock, changes, incidents.incidents)),
     )
 
@@ -290,7 +290,7 @@ def _first_value(resource: ResourceView) -> str:
     return next((format_value(value) for value in resource.properties.values() if value not in (None, "", [])), "")
 
 
-def _in_start_order(
+def _dependency_layout(
     found: tuple[DependencyView, ...],
 ) -> tuple[tuple[str, ...], tuple[int, ...], tuple[tuple[int, int], ...]]:
     """Return the resources in reverse start order, a diagram lane for each, and the dependency lines."""
@@ -313,7 +313,7 @@ def _in_start_order(
     return ordered, lanes, lines
 
 
-def _settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], ...]:
+def _placement_settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], ...]:
     shown = [("Preferred owners", ", ".join(group.preferred_owners) or "none"), ("Failback", group.failback)]
     if group.depends_on:
         shown.insert(0, ("Depends on", group.depends_on))

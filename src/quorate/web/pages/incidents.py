@@ -20,7 +20,7 @@ class GroupOutage(LocalValue):
 
     group: str
     owner: str
-    words: str
+    outcome: str
     phases: tuple[tuple[str, float, float], ...]
     seconds: float
 
@@ -28,15 +28,15 @@ class GroupOutage(LocalValue):
 class IncidentPage(LocalValue):
     """The content of an incident's page."""
 
-    what: str
-    more: str
+    headline: str
+    outcome: str
     at: str
     still_down: str
     """The node that failed, if it is still down."""
     before: tuple[tuple[str, ActivityEntry], ...]
     """What preceded the incident: the last change and the previous incident."""
-    courses: tuple[GroupOutage, ...]
-    whole_ms: float
+    outages: tuple[GroupOutage, ...]
+    scale_ms: float
     scale: tuple[str, ...]
     timeline: tuple[IncidentEntry, ...]
     notes: tuple[IncidentNote, ...]

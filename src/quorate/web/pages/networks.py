@@ -12,7 +12,7 @@ from quorate.schema.networks import HeartbeatPathMatrix, HeartbeatPathView
 from quorate.schema.objects import NetworkView
 
 ORDINALS: Final = ("first", "second", "third")
-USED_BY: Final = {"cluster": "nodes", "client": "clients", "both": "nodes and clients", "none": "nobody"}
+NETWORK_ROLE_LABELS: Final = {"cluster": "nodes", "client": "clients", "both": "nodes and clients", "none": "nobody"}
 
 
 class NetworkRow(LocalValue):
@@ -28,16 +28,16 @@ class NetworkRow(LocalValue):
     interfaces: int
 
 
-class Cell(LocalValue):
+class HeartbeatCell(LocalValue):
     """A cell of the heartbeat matrix: the packet loss or round-trip time from one node to another."""
 
     kind: str
     """`self`, `gone`, `lossy` or `good`."""
     text: str
-    words: str = ""
+    label: str = ""
 
 
-class Matrix(LocalValue):
+class HeartbeatMatrix(LocalValue):
     """The heartbeat quality between all pairs of nodes on one network.
 
     Rows are receivers and columns are senders. A down node's row has no cells.
@@ -45,18 +45,18 @@ class Matrix(LocalValue):
 
     network: str
     nodes: tuple[str, ...]
-    rows: tuple[tuple[str, tuple[Cell, ...]], ...]
+    rows: tuple[tuple[str, tuple[HeartbeatCell, ...]], ...]
     directions: int
     bad: int
 
 
-class PathDetails(LocalValue):
+class HeartbeatPathDetails(LocalValue):
     """Details of the heartbeats from one node to another on one network."""
 
     network: str
     sender: str
-    hearer: str
-    facts: tuple[tuple[str, str], ...]
+    receiver: str
+    details: tuple[tuple[str, str], ...]
 
 
 class NetworksPage(LocalValue):
@@ -65,8 +65,8 @@ class NetworksPage(LocalValue):
     summary: str
     is_clean: bool
     networks: tuple[NetworkRow, ...]
-    matrices: tuple[Matrix, ...]
-    path: PathDetails | None
+    matrices: tuple[HeartbeatMatrix, ...]
+    path: HeartbeatPathDetails | None
 
 
 def networks_page(summary: ClusterSummary, found: HeartbeatPathMatrix, params: Mapping[str, str]) -> NetworksPage:
@@ -100,7 +100,7 @@ def networks_page(summary: ClusterSummary, found: HeartbeatPathMatrix, params: M
 _HEARTBEAT_ROLES: Final = frozenset(("cluster", "both"))
 
 
-def _summary(made: tuple[Matrix, ...], clean: list[str], up: int) -> str:
+def _summary(made: tuple[HeartbeatMatrix, ...], clean: list[str], up: int) -> str:
     if not made:
         return ""
     if len(clean) < len(made):
@@ -118,7 +118,7 @@ def _row(network: NetworkView, order: Mapping[str, int]) -> NetworkRow:
         network.name,
         network.state == "up",
         humanize_identifier(network.state),
-        USED_BY.get(network.role, network.role),
+        NETWORK_ROLE_LABELS.get(network.role, network.role),
         ", ".join(network.prefixes),
         "not for heartbeats" if place is None else ORDINALS[place] if place < len(ORDINALS) else str(place + 1),
         sum(one.state == "up" for one in network.interfaces),
@@ -126,7 +126,7 @@ def _row(network: NetworkView, order: Mapping[str, int]) -> NetworkRow:
     )
 
 
-def _matrices(found: HeartbeatPathMatrix, down: set[str]) -> tuple[Matrix, ...]:
+def _matrices(found: HeartbeatPathMatrix, down: set[str]) -> tuple[HeartbeatMatrix, ...]:
     made = []
     for network in dict.fromkeys(path.network for path in found.paths):
         paths = {(path.hearer, path.sender): path for path in found.paths if path.network == network}
@@ -137,7 +137,7 @@ def _matrices(found: HeartbeatPathMatrix, down: set[str]) -> tuple[Matrix, ...]:
                 ()
                 if hearer in down
                 else tuple(
-                    Cell("gone", "–", "down")
+                    HeartbeatCell("gone", "–", "down")
                     if sender in down
                     else _cell(paths.get((hearer, sender)), own=hearer == sender)
                     for sender in nodes
@@ -146,21 +146,21 @@ def _matrices(found: HeartbeatPathMatrix, down: set[str]) -> tuple[Matrix, ...]:
             for hearer in nodes
         )
         bad = sum(not path.heard or path.missing > 0 for path in paths.values())
-        made.append(Matrix(network, nodes, rows, len(paths), bad))
+        made.append(HeartbeatMatrix(network, nodes, rows, len(paths), bad))
     return tuple(made)
 
 
-def _cell(path: HeartbeatPathView | None, *, own: bool) -> Cell:
+def _cell(path: HeartbeatPathView | None, *, own: bool) -> HeartbeatCell:
     if own:
-        return Cell("self", "")
+        return HeartbeatCell("self", "")
     if path is None or not path.heard:
-        return Cell("lossy", "none", "not heard")
+        return HeartbeatCell("lossy", "none", "not heard")
     if path.missing:
-        return Cell("lossy", f"{path.loss * 100:.0f} %", "loses heartbeats")
-    return Cell("good", f"{path.round_trip_us / 1000:.2f}" if path.round_trip_us >= 0 else "heard")
+        return HeartbeatCell("lossy", f"{path.loss * 100:.0f} %", "loses heartbeats")
+    return HeartbeatCell("good", f"{path.round_trip_us / 1000:.2f}" if path.round_trip_us >= 0 else "heard")
 
 
-def _path_details(path: HeartbeatPathView, found: HeartbeatPathMatrix) -> PathDetails:
+def _path_details(path: HeartbeatPathView, found: HeartbeatPathMatrix) -> HeartbeatPathDetails:
     pair = {path.hearer, path.sender}
     others = [one for one in found.paths if {one.hearer, one.sender} == pair and one.network != path.network]
     bad = {one.network for one in others if not one.heard or one.missing}
@@ -182,4 +182,4 @@ def _path_details(path: HeartbeatPathView, found: HeartbeatPathMatrix) -> PathDe
         lately = f"{path.missing} of the last {pluralize(path.expected, 'heartbeat')} did not arrive"
         lately = lately if path.missing else "every heartbeat has arrived"
         facts.insert(0, ("Lately", lately if path.heard else "no heartbeat arrives"))
-    return PathDetails(path.network, path.sender, path.hearer, tuple(facts))
+    return HeartbeatPathDetails(path.network, path.sender, path.hearer, tuple(facts))

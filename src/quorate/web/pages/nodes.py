@@ -16,7 +16,7 @@ from quorate.schema.objects import InterfaceList, InterfaceView, NodeView
 from quorate.schema.previews import FailureImpactView
 from quorate.web.pages.problem_panel import ProblemPanel, node_panel
 
-MAX_NAMES: Final = 5
+MAX_LISTED_GROUPS: Final = 5
 """Longer lists of groups with the same reason are shown only as a count."""
 
 
@@ -24,13 +24,13 @@ class NodeRow(LocalValue):
     """A row of the node list."""
 
     name: str
-    sign: Badge
+    badge: Badge
     since: str
     votes: str
     groups: int
     version: str
     note: str
-    act: str
+    action: str
     """The action that the list offers. Empty if the node is down."""
 
 
@@ -65,7 +65,7 @@ class HostedGroup(LocalValue):
     """A group on a node's page, with the node that it would fail over to."""
 
     name: str
-    sign: Badge
+    badge: Badge
     since: str
     why: str
     next_node: str
@@ -76,9 +76,9 @@ class NodePage(LocalValue):
     """The content of a node's page."""
 
     node: NodeView
-    sign: Badge
+    badge: Badge
     since: str
-    trouble: ProblemPanel | None
+    problem_panel: ProblemPanel | None
     groups: tuple[HostedGroup, ...]
     elsewhere: tuple[tuple[str, str], ...]
     interfaces: tuple[InterfaceView, ...]
@@ -122,13 +122,13 @@ def node_page(
             reasons.setdefault(one.why, []).append(one.group)
     elsewhere = [(pluralize(len(able), "group"), "can run here")] if able else []
     for why, names in reasons.items():
-        about = f" ({', '.join(names)})" if len(names) <= MAX_NAMES else ""
+        about = f" ({', '.join(names)})" if len(names) <= MAX_LISTED_GROUPS else ""
         elsewhere.append((pluralize(len(names), "group"), f"cannot: {why}{about}"))
     return NodePage(
         node=node,
-        sign=node_badge(node),
+        badge=node_badge(node),
         since=_since(summary, node),
-        trouble=node_panel(node, found),
+        problem_panel=node_panel(node, found),
         groups=groups,
         elsewhere=tuple(elsewhere),
         interfaces=tuple(one for one in interfaces.interfaces if one.node == node.name),

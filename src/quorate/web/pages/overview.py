@@ -27,21 +27,21 @@ from quorate.output.incidents import incident_outcome
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
-from quorate.web.pages.problem_panel import is_about_resources
+from quorate.web.pages.problem_panel import concerns_group_resource
 
-MAX_NODES: Final = 16
-MAX_GROUPS: Final = 200
+MAX_NODES_FOR_FULL_MAP: Final = 16
+MAX_GROUPS_FOR_FULL_MAP: Final = 200
 """In a larger cluster, the overview shows only the groups that are down or have no failover target."""
 
-SHOWN_ELSEWHERE: Final = frozenset((
+REDUNDANT_PROBLEM_CODES: Final = frozenset((
     "group_failed", "group_not_online", "group_partly_offline",
     "no_failover_target", "store_no_further_loss", "node_not_up",
     "node_quarantined",
 ))  # fmt: skip
 """Codes of the problems that the overview's summary cards and node map already show."""
-MAX_OFFLINE: Final = 3
+MAX_LISTED_OFFLINE_GROUPS: Final = 3
 """Maximum number of intentionally stopped groups that the overview lists by name."""
-MAX_PANELS: Final = 2
+MAX_PROBLEM_PANELS: Final = 2
 """Maximum number of problem panels on the overview. Each explains why one group is down."""
 
 
@@ -50,10 +50,10 @@ class SummaryCard(LocalValue):
 
     question: str
     answer: StatusIndicator
-    more: str
+    details: str
     link: str = ""
-    link_words: str = ""
-    then: str = ""
+    link_label: str = ""
+    stale_answer: str = ""
     """The answer in the past tense, shown if the page's node stops responding."""
 
 
@@ -61,8 +61,8 @@ class PlacedGroup(LocalValue):
     """A group in the overview's map of nodes and groups."""
 
     name: str
-    sign: str
-    words: str
+    icon: str
+    label: str
     came_from: str = ""
     went_to: str = ""
 
@@ -71,15 +71,15 @@ class NodeColumn(LocalValue):
     """A node and its groups in the overview's map. For a down node, it shows where the groups moved."""
 
     name: str
-    sign: str
-    words: str
-    is_gone: bool
+    icon: str
+    label: str
+    is_down: bool
     total: int
     """The number of groups on the node."""
     groups: tuple[PlacedGroup, ...]
 
 
-class LossRow(LocalValue):
+class NodeLossRow(LocalValue):
     """The predicted effect of losing one node."""
 
     node: str
@@ -92,25 +92,25 @@ class LossRow(LocalValue):
 class Overview(LocalValue):
     """The content of the overview page."""
 
-    questions: tuple[SummaryCard, ...]
+    cards: tuple[SummaryCard, ...]
     is_large: bool
     """True if the map shows only the groups that are down or have no failover target."""
     columns: tuple[NodeColumn, ...]
-    losses: tuple[LossRow, ...]
+    losses: tuple[NodeLossRow, ...]
     problems: tuple[Problem, ...]
     """Problems that the rest of the page does not show."""
     latest: tuple[ActivityEntry, ...]
 
 
-def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
+def intentionally_stopped_groups(status: ClusterStatus) -> tuple[str, ...]:
     """Return the groups whose desired state is offline, if there are few enough to list by name."""
     names = tuple(group.name for group in status.groups if group.desired_state == "offline")
-    return names if len(names) <= MAX_OFFLINE else ()
+    return names if len(names) <= MAX_LISTED_OFFLINE_GROUPS else ()
 
 
 def problem_groups(summary: ClusterSummary) -> list[GroupView]:
     """Return the groups that get a problem panel on the overview."""
-    return [group for group in unavailable_groups(summary.status) if not is_in_transition(group)][:MAX_PANELS]
+    return [group for group in unavailable_groups(summary.status) if not is_in_transition(group)][:MAX_PROBLEM_PANELS]
 
 
 def overview(
@@ -121,7 +121,7 @@ def overview(
     `offline` maps each intentionally stopped group to its change history, which tells who stopped it.
     """
     status, placed = summary.status, dict[str, list[GroupView]]()
-    is_large = len(status.nodes) > MAX_NODES or len(status.groups) > MAX_GROUPS
+    is_large = len(status.nodes) > MAX_NODES_FOR_FULL_MAP or len(status.groups) > MAX_GROUPS_FOR_FULL_MAP
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
         for instance in group.instances.nodes if group.instances is not None else ():
@@ -140,9 +140,9 @@ def overview(
 
 
 def _is_shown_elsewhere(problem: Problem, explained: Iterable[GroupView]) -> bool:
-    return problem.code in SHOWN_ELSEWHERE or any(
+    return problem.code in REDUNDANT_PROBLEM_CODES or any(
         (problem.where == f"group.{group.name}" and problem.severity is Severity.ERROR)
-        or (problem.code == "resource_on_probation" and is_about_resources(problem, group))
+        or (problem.code == "resource_on_probation" and concerns_group_resource(problem, group))
         for group in explained
     )
 
@@ -156,7 +156,7 @@ def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) ->
     text = f"{pluralize(online, 'group')} {'is' if online == 1 else 'are'} online."
     text += "".join(f" {name} was {how}." for name, how in known.items())
     if others:
-        names = join_names(others) if len(others) <= MAX_OFFLINE else pluralize(len(others), "group")
+        names = join_names(others) if len(others) <= MAX_LISTED_OFFLINE_GROUPS else pluralize(len(others), "group")
         text += f" {names} {'is' if len(others) == 1 else 'are'} offline, as somebody wanted."
     if summary.is_stale:
         then = "It was" if not unavailable_groups(status) else "Not all of it"
@@ -167,7 +167,7 @@ def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) ->
             question, StatusIndicator("off", "There is nothing to serve yet."), "This cluster has no groups."
         )
     if not unavailable_groups(status):
-        return SummaryCard(question, StatusIndicator("on", "Yes, all of it."), text, then="It was.")
+        return SummaryCard(question, StatusIndicator("on", "Yes, all of it."), text, stale_answer="It was.")
     found = availability_indicator(status)
     words = StatusIndicator(found.icon, f"{found.text}.", found.link, found.name)
     return SummaryCard(question, words, text, found.link, f"See {found.name}" if found.name else "See what is not")
@@ -199,7 +199,7 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
                 question, StatusIndicator("off", "Nothing else." if is_online else "No group is online."), more
             )
         more = "After the loss of any one node, all groups run on other nodes."
-        return SummaryCard(question, StatusIndicator("on", "Nothing."), more, then="Nothing was.")
+        return SummaryCard(question, StatusIndicator("on", "Nothing."), more, stale_answer="Nothing was.")
     name, nodes = next(iter(groups.items()))
     if len(groups) > 1:
         answer = StatusIndicator("risk", f"{len(groups)} groups have no failover target.", "/groups?show=at-risk")
@@ -266,16 +266,16 @@ def _column(
     )
 
 
-def _loss_rows(summary: ClusterSummary) -> list[LossRow]:
+def _loss_rows(summary: ClusterSummary) -> list[NodeLossRow]:
     store = summary.status.store
-    losses, rows = {loss.lost: loss for loss in node_loss_forecasts(summary.forecast)}, list[LossRow]()
+    losses, rows = {loss.lost: loss for loss in node_loss_forecasts(summary.forecast)}, list[NodeLossRow]()
     for node in summary.status.nodes:
         loss = losses.get(node.name)
         left = len(set(store.voters_up) - {node.name})
         if loss is None:
-            rows.append(LossRow(node.name, True, 0, (), left))
+            rows.append(NodeLossRow(node.name, True, 0, (), left))
             continue
         without = tuple(one.group for one in loss.unserved)
         moves = sum(step.what not in {"stop", "hold"} for step in loss.moves)
-        rows.append(LossRow(node.name, False, moves, without, left))
+        rows.append(NodeLossRow(node.name, False, moves, without, left))
     return rows

@@ -12,9 +12,9 @@ from urllib.parse import urlencode
 
 from quorate.model.base import LocalValue
 
-MAX_ROWS: Final = 200
+MAX_ROWS_PER_PAGE: Final = 200
 """Maximum number of rows on a page."""
-AFTER: Final = "after"
+CURSOR_PARAMETER: Final = "after"
 """The query parameter that names the last object of an earlier page."""
 
 
@@ -30,10 +30,12 @@ def page_links(path: str, query: Sequence[tuple[str, str]], last: str) -> PageLi
 
     `last` is the last object on the page, or "" if this is the last page.
     """
-    kept = [(name, value) for name, value in query if name != AFTER]
-    before = [(name, value) for name, value in query if name == AFTER]
+    kept = [(name, value) for name, value in query if name != CURSOR_PARAMETER]
+    before = [(name, value) for name, value in query if name == CURSOR_PARAMETER]
 
     def address(ends: list[tuple[str, str]]) -> str:
         return f"{path}?{urlencode([*kept, *ends])}"
 
-    return PageLinks(address(before[:-1]) if before else "", address([*before, (AFTER, last)]) if last else "")
+    return PageLinks(
+        address(before[:-1]) if before else "", address([*before, (CURSOR_PARAMETER, last)]) if last else ""
+    )

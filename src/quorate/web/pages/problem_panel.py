@@ -27,12 +27,12 @@ from quorate.web.pages.remedies import (
     action_button,
     edit_button,
     object_path,
+    parse_remedy,
     placement_remedies,
-    remedy_of,
     view_button,
 )
 
-SHOWN_WARNINGS: Final = frozenset(
+GROUP_PAGE_WARNING_CODES: Final = frozenset(
     {
         *("change_not_in_effect", "health_check_never_passed"),
         *("replica_fails", "replica_stalled", "replica_lags", "restart_pending", "database_backup_problem"),
@@ -57,7 +57,7 @@ class LogExcerpt(LocalValue):
 class ProblemPanel(LocalValue):
     """The box at the top of an object's page that explains a problem. It is red if `sign` is `fail`."""
 
-    sign: str
+    icon: str
     headline: str
     causes: tuple[str, ...]
     remedies: tuple[Remedy, ...]
@@ -88,7 +88,7 @@ def failed_resource(resources: Iterable[ResourceView]) -> ResourceView | None:
     return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)
 
 
-def is_about_resources(problem: Problem, group: GroupView) -> bool:
+def concerns_group_resource(problem: Problem, group: GroupView) -> bool:
     """Return True if a status problem concerns a resource of this group."""
     return any(problem.where in {f"resource.{one.name}", f"resource.{one.full_name}"} for one in group.resources)
 
@@ -98,24 +98,28 @@ def group_panel(
 ) -> ProblemPanel | None:
     """Return the problem panel of a group that has a problem or would not survive a node failure, or None."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
-    remedies, failed = tuple(map(remedy_of, found.what_would_help)), failed_resource(group.resources)
+    remedies, failed = tuple(map(parse_remedy, found.what_would_help)), failed_resource(group.resources)
     if failed is not None or not (is_online_or_stopped(group) or is_in_transition(group)):
         if failed is not None:
-            remedies = _with_settings(remedies, failed)
+            remedies = _with_settings_button(remedies, failed)
         elif group.state == "on_hold":
             remedies = placement_remedies(found, since) or remedies
         if not any(one.buttons for one in remedies):
-            remedies += (_last_resort(summary, group),)
+            remedies += (_fallback_remedy(summary, group),)
         names = {group.name, *(one.name for one in group.resources)}
         causes = _sentences((*found.why_not_running, *found.waits_for, *found.due_now), names)
         return ProblemPanel("risk" if is_online_or_stopped(group) else "fail", found.headline, causes, remedies, log)
     if summary.is_stale:
         return None
     if warnings := [
-        one for one in summary.status.problems if one.code in SHOWN_WARNINGS and is_about_resources(one, group)
+        one
+        for one in summary.status.problems
+        if one.code in GROUP_PAGE_WARNING_CODES and concerns_group_resource(one, group)
     ]:
         told = _sentences((one.what for one in warnings), ())
-        return ProblemPanel("risk", told[0], told[1:], tuple(dict.fromkeys(remedy_of(one.remedy) for one in warnings)))
+        return ProblemPanel(
+            "risk", told[0], told[1:], tuple(dict.fromkeys(parse_remedy(one.remedy) for one in warnings))
+        )
     if group.desired_state == "offline":
         return None
     if nodes := groups_without_failover_target(summary.forecast).get(group.name):
@@ -132,14 +136,14 @@ def group_panel(
     return None
 
 
-def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
+def _fallback_remedy(summary: ClusterSummary, group: GroupView) -> Remedy:
     is_up = any(node.name == group.owner and node.state == "up" for node in summary.status.nodes)
     if group.owner and (not is_up or group.state == "suspended"):
         return Remedy(f"Find out what is wrong with {group.owner}.", (view_button("nodes", group.owner),))
     return Remedy("Try another node.", (action_button("groups", group.name, "move"),))
 
 
-def _with_settings(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[Remedy, ...]:
+def _with_settings_button(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[Remedy, ...]:
     button, (first, *others) = (
         edit_button(failed.full_name),
         remedies or (Remedy(f"Check the settings of {failed.name}."),),
@@ -161,9 +165,9 @@ def resource_panel(resource: ResourceView, found: ResourceExplanation, log: LogE
     sign, _ = resource_badge(resource.state, resource.desired_state)
     if sign not in {"fail", "wait"} and (sign == "off" or not found.what_would_help):
         return None
-    remedies = tuple(map(remedy_of, found.what_would_help))
+    remedies = tuple(map(parse_remedy, found.what_would_help))
     if failed_resource((resource,)) is not None:
-        remedies = _with_settings(remedies, resource)
+        remedies = _with_settings_button(remedies, resource)
     if not any(one.buttons for one in remedies):
         remedies += (Remedy("The page of its group says more.", (view_button("groups", resource.group),)),)
     causes = _sentences((*found.why_so, *found.waits_for), {resource.name, resource.group})
@@ -175,7 +179,7 @@ def node_panel(node: NodeView, found: NodeExplanation) -> ProblemPanel | None:
     sign, _ = node_badge(node)
     if sign == "on" and not found.what_would_help:
         return None
-    remedies = tuple(map(remedy_of, found.what_would_help))
+    remedies = tuple(map(parse_remedy, found.what_would_help))
     if node.state == "down":
         if node.groups:
             words = "If the machine is certainly off, its groups need not wait."

@@ -8,7 +8,7 @@ from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse, VoterView
 from quorate.web.pages.quorum_choices import quorum_choices
 
 
-class ChoiceRow(LocalValue):
+class QuorumChoiceRow(LocalValue):
     """A row of the table of quorum models that the cluster can use."""
 
     title: str
@@ -30,10 +30,10 @@ class QuorumPage(LocalValue):
     without: tuple[str, ...]
     """The voters that the what-if query excludes."""
     answer: str
-    left: int
+    remaining_votes: int
     """The number of votes left without the excluded voters."""
-    choices: tuple[ChoiceRow, ...]
-    takes_votes: bool
+    choices: tuple[QuorumChoiceRow, ...]
+    dynamic_votes: bool
     """True if a down node can lose its vote."""
 
 
@@ -66,14 +66,14 @@ def quorum_page(found: QuorumView, what_if: QuorumWhatIfResponse | None) -> Quor
         sentences=found.sentences,
         without=what_if.without if what_if is not None else (),
         answer=answer,
-        left=left,
+        remaining_votes=left,
         choices=tuple(
-            ChoiceRow(
+            QuorumChoiceRow(
                 choice.title,
                 choice.survives(nodes),
                 "" if (choice.model, choice.kind) == (found.model, found.kind) else f"/make/quorum/{choice.key}",
             )
             for choice in quorum_choices(nodes)
         ),
-        takes_votes=found.dynamic_votes,
+        dynamic_votes=found.dynamic_votes,
     )

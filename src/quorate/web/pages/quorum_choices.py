@@ -9,7 +9,7 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import QuorumModel, QuorumStorageKind
 from quorate.model.text.formatting import pluralize
-from quorate.web.pages.dialog import Dialog, Field
+from quorate.web.pages.dialog import Dialog, FormField
 
 
 class QuorumChoice(LocalValue):
@@ -118,12 +118,12 @@ def quorum_dialog(here: str, choice: QuorumChoice, form: Mapping[str, str]) -> D
         name="the quorum",
         method="PATCH",
         path="/v1/quorum",
-        here=here,
-        back="/quorum",
+        url_path=here,
+        return_path="/quorum",
         command=shlex.join(("quorate", "quorum", "set", choice.model, *option, "--wait")),
         section="quorum",
         body={"model": choice.model, **({choice.option: location} if choice.option else {})},
-        fields=(Field(choice.option, choice.question, location, hint=f"such as {choice.example}"),)
+        fields=(FormField(choice.option, choice.question, location, hint=f"such as {choice.example}"),)
         if choice.option
         else (),
         note=f"{choice.title}. Groups keep running while the votes change.",

@@ -18,7 +18,7 @@ from quorate.model.text.formatting import capitalize_sentence
 from quorate.output.actions import ACTIONS, ObjectKind
 from quorate.schema.explanations import CandidateNodeView, GroupExplanation
 from quorate.schema.objects import ReasonView
-from quorate.web.pages.dialog import SETTING_PREFIX
+from quorate.web.pages.dialog import SETTING_FIELD_PREFIX
 
 MAX_REMEDIES: Final = 3
 _COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
@@ -67,13 +67,13 @@ def edit_button(resource: str) -> Button:
     return Button(f"Change {resource.rpartition('/')[2]}…", f"{object_path('resources', resource)}/change")
 
 
-def remedy_of(text: str) -> Remedy:
+def parse_remedy(text: str) -> Remedy:
     """Parse the text of a suggested fix, and replace the CLI commands in it with buttons where possible."""
     buttons = list[Button]()
 
     def without_command(found: re.Match[str]) -> str:
         try:
-            button = _button(shlex.split(found["words"]))
+            button = _button_for_command(shlex.split(found["words"]))
         except ValueError:  # a quoted value continues after a comma
             button = None
         if button is None:
@@ -88,7 +88,7 @@ def remedy_of(text: str) -> Remedy:
     return Remedy(f"{capitalize_sentence(words)}.", tuple(dict.fromkeys(buttons)))
 
 
-def _button(argv: Sequence[str]) -> Button | None:
+def _button_for_command(argv: Sequence[str]) -> Button | None:
     match argv:
         case ["explain", noun, name] | [noun, "show", name] if noun in _KINDS:
             return view_button(_KINDS[noun], name)
@@ -98,22 +98,22 @@ def _button(argv: Sequence[str]) -> Button | None:
             return view_button("groups", name)
         case ["resource", "set", name, pair] if find_common_property(RESOURCE_PROPERTIES, pair.partition("=")[0]):
             setting, _, value = pair.partition("=")
-            return _setting("resource", name, setting, value.split())
+            return _button_for_setting("resource", name, setting, value.split())
         case ["logs", name, *_] if name != "--runs":
             return Button(f"See the log of {name}", f"{object_path('resources', name)}/log")
         case ["resource", "create", _, "--group", group, *_]:
             return Button("Add a resource…", f"{object_path('groups', group)}/add")
         case [noun, "set", name, option, *values] if noun in _KINDS and option.startswith("--"):
-            return _setting(noun, name, option.removeprefix("--").replace("-", "_"), values)
+            return _button_for_setting(noun, name, option.removeprefix("--").replace("-", "_"), values)
         case [noun, verb, flag, name, *options] if noun in _KINDS and flag.startswith("--"):
             acts = {action.command: own for (kind, own), action in ACTIONS.items() if kind == _KINDS[noun]}
             return _button_for_verb(_KINDS[noun], name, acts.get(f"{verb} {flag}", ""), options)
         case [noun, verb, name, *options] if noun in _KINDS:
             return _button_for_verb(_KINDS[noun], name, verb, options)
-    return next((button for start, button in _FIXED.items() if tuple(argv[: len(start)]) == start), None)
+    return next((button for start, button in _CLUSTER_BUTTONS.items() if tuple(argv[: len(start)]) == start), None)
 
 
-_FIXED: Final[Mapping[tuple[str, ...], Button]] = {
+_CLUSTER_BUTTONS: Final[Mapping[tuple[str, ...], Button]] = {
     ("cluster", "resume-failover"): Button("Resume failover…", "/cluster/resume-failover"),
     ("cluster", "maintenance", "--off"): Button("End the maintenance…", "/cluster/end-maintenance"),
     ("fence", "create"): Button("Add a fence device…", "/fencing/add"),
@@ -130,11 +130,11 @@ def _button_for_verb(kind: ObjectKind, name: str, verb: str, options: Sequence[s
     return action_button(kind, name, verb, **target) if (kind, verb) in ACTIONS else None
 
 
-def _setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Button:
+def _button_for_setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Button:
     """The dialog prefills the value, unless it is a placeholder like NUMBER."""
     if noun == "resource" and setting.startswith(("health_check", "possible_owner", "depends_on", "set")):
         return edit_button(name)
-    query = f"?{urlencode({SETTING_PREFIX + setting: values[0]})}" if values and not values[0].isupper() else ""
+    query = f"?{urlencode({SETTING_FIELD_PREFIX + setting: values[0]})}" if values and not values[0].isupper() else ""
     return Button("Change the setting…", f"/settings/{noun}/{quote(name, safe='')}/{setting}{query}")
 
 
@@ -145,7 +145,7 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
     """
     remedies = list[Remedy]()
     limited = list[str]()
-    for candidate, reason in _reasons(found.nodes):
+    for candidate, reason in _ineligible_nodes(found.nodes):
         node = candidate.node
         page = (view_button("nodes", node),)
         match reason.code:
@@ -176,7 +176,7 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
     return tuple(remedies[:MAX_REMEDIES])
 
 
-def _reasons(candidates: Iterable[CandidateNodeView]) -> Iterable[tuple[CandidateNodeView, ReasonView]]:
+def _ineligible_nodes(candidates: Iterable[CandidateNodeView]) -> Iterable[tuple[CandidateNodeView, ReasonView]]:
     for candidate in sorted(candidates, key=lambda one: one.node):
         if not candidate.rank and not candidate.owner and candidate.reason_data:
             yield candidate, candidate.reason_data[0]

@@ -16,10 +16,10 @@ from quorate.schema.properties import PropertyView
 from quorate.schema.resource_types import TypePropertyView, TypeView
 from quorate.schema.resources import NewResource, ResourceChange
 from quorate.web.pages.dialog import (
-    SETTING_PREFIX,
+    SETTING_FIELD_PREFIX,
     Dialog,
-    Field,
     Form,
+    FormField,
     changed_settings,
     entered_settings,
     setting_field,
@@ -27,8 +27,8 @@ from quorate.web.pages.dialog import (
 from quorate.web.pages.settings import format_value, label, parse_value
 
 DEPENDS_ON_HINT = "such as [address] and [disk]; empty: nothing"
-OWNERS_HINT = "such as n1, n2; empty: all nodes"
-VALUES_HINT = "such as network@n2=eth1 network@n3=bond0; empty: all nodes have the same settings"
+POSSIBLE_OWNERS_HINT = "such as n1, n2; empty: all nodes"
+NODE_VALUES_HINT = "such as network@n2=eth1 network@n3=bond0; empty: all nodes have the same settings"
 MAIN_SECTION, PLACEMENT_SECTION, OTHER_SECTION = "Main settings", "Dependencies and nodes", "Further settings"
 
 
@@ -36,20 +36,20 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
     """Return the dialog that adds a resource to a group. `chosen` is the resource type, if already known."""
     name, needs, type_name = form.get("name", ""), form.get("depends_on", ""), form.get("type", "")
     given: dict[str, PropertyValue] = {
-        key: value for key, value in _given(chosen, form, {}).items() if value is not None
+        key: value for key, value in _entered_values(chosen, form, {}).items() if value is not None
     }
     depends = ("--depends-on", needs) if needs else ()
     argv = ("quorate", "resource", "create", name, "--group", group, "--type", type_name, *_options(given), *depends)
     fields = (
-        Field("name", "Name", name),
-        Field(
+        FormField("name", "Name", name),
+        FormField(
             "type",
             "Type",
             type_name,
             hint="such as ip_address, systemd:nginx or ocf:heartbeat:nginx",
             suggestions=types,
         ),
-        Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT),
+        FormField("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT),
         *_fields(chosen, form, {}),
     )
     return Dialog(
@@ -57,8 +57,8 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
         name=name or "a resource",
         method="POST",
         path="/v1/resources",
-        here=here,
-        back=f"/groups/{quote(group)}",
+        url_path=here,
+        return_path=f"/groups/{quote(group)}",
         command=shlex.join(argv),
         section="groups",
         body=NewResource(name=name, group=group, type=type_name, properties=given, depends_on=needs),
@@ -80,7 +80,7 @@ def change_resource_dialog(
     current = resource.properties
     given = {
         one.name: parse_value(one.kind, text)
-        for one in _known(chosen)
+        for one in _editable_properties(chosen)
         if (text := _text(one, form, current)) != _text(one, {}, current)
     }
     node_values = form.get("node_values", _node_text(current))
@@ -105,8 +105,8 @@ def change_resource_dialog(
         name=resource.name,
         method="PATCH",
         path=f"/v1/resources/{quote(resource.full_name, safe='')}",
-        here=here,
-        back=f"/resources/{quote(resource.full_name, safe='')}",
+        url_path=here,
+        return_path=f"/resources/{quote(resource.full_name, safe='')}",
         command=shlex.join((*argv, *(only_on if changes_owners else ()))),
         section="groups",
         body=ResourceChange(
@@ -118,19 +118,19 @@ def change_resource_dialog(
         fields=(
             *(one for one in fields if one.section == MAIN_SECTION),
             *(setting_field("resource", one, texts[one.name]) for one in checks),
-            Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT, section=PLACEMENT_SECTION),
-            Field(
+            FormField("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT, section=PLACEMENT_SECTION),
+            FormField(
                 "possible_owners",
                 "Nodes that can run it",
                 ", ".join(owners),
-                hint=OWNERS_HINT,
+                hint=POSSIBLE_OWNERS_HINT,
                 section=PLACEMENT_SECTION,
             ),
-            Field(
+            FormField(
                 "node_values",
                 "Values for single nodes",
                 node_values,
-                hint=VALUES_HINT,
+                hint=NODE_VALUES_HINT,
                 is_long=True,
                 section=PLACEMENT_SECTION,
             ),
@@ -156,7 +156,7 @@ def _changed_node_values(
         words = text.split()
     typed = {key: value for key, _, value in (word.partition("=") for word in words)}
     previous = {key: format_value(value) for key, value in current.items() if OVERRIDE_SEPARATOR in key}
-    kinds = {one.name: one.kind for one in _known(chosen)}
+    kinds = {one.name: one.kind for one in _editable_properties(chosen)}
     return {
         key if OVERRIDE_SEPARATOR in key else key + OVERRIDE_SEPARATOR: parse_value(
             kinds.get(override_property_name(key), ""), typed.get(key, "")
@@ -170,27 +170,29 @@ def _owners(resource: ResourceView, form: Form) -> str:
     return form.get("possible_owners", ",".join(resource.possible_owners))
 
 
-def _known(chosen: TypeView | None) -> list[TypePropertyView]:
+def _editable_properties(chosen: TypeView | None) -> list[TypePropertyView]:
     found = [one for one in chosen.properties if not one.secret] if chosen is not None else []
     return sorted(found, key=lambda one: not one.required)
 
 
 def _text(one: TypePropertyView, form: Form, current: Mapping[str, PropertyValue]) -> str:
-    return form.get(SETTING_PREFIX + one.name, format_value(current.get(one.name), one.unit))
+    return form.get(SETTING_FIELD_PREFIX + one.name, format_value(current.get(one.name), one.unit))
 
 
-def _given(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+def _entered_values(
+    chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]
+) -> dict[str, PropertyValue]:
     """None stands for the default."""
-    return {one.name: parse_value(one.kind, _text(one, form, current)) for one in _known(chosen)}
+    return {one.name: parse_value(one.kind, _text(one, form, current)) for one in _editable_properties(chosen)}
 
 
 def _options(given: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     return tuple(word for key, value in given.items() for word in ("--set", f"{key}={format_value(value)}"))
 
 
-def _fields(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> tuple[Field, ...]:
+def _fields(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> tuple[FormField, ...]:
     made = []
-    for one in _known(chosen):
+    for one in _editable_properties(chosen):
         choices = one.choices or (("yes", "no") if one.kind == "boolean" else ())
         default = "needed" if one.required else f"default: {format_value(one.default, one.unit) or 'none'}"
         values = (("", "default"), *((value, value) for value in choices)) if choices else ()
@@ -199,6 +201,8 @@ def _fields(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyV
         is_long = one.name.startswith("command") or one.kind == "strings"
         section = MAIN_SECTION if one.required or current.get(one.name, one.default) != one.default else OTHER_SECTION
         made.append(
-            Field(SETTING_PREFIX + one.name, label(one.name), text, values, hint, is_long=is_long, section=section)
+            FormField(
+                SETTING_FIELD_PREFIX + one.name, label(one.name), text, values, hint, is_long=is_long, section=section
+            )
         )
     return tuple(made)

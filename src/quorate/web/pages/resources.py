@@ -19,9 +19,9 @@ class ResourcePage(LocalValue):
 
     resource: ResourceView
     type: str
-    sign: Badge
-    explained: ResourceExplanation
-    trouble: ProblemPanel | None
+    badge: Badge
+    explanation: ResourceExplanation
+    problem_panel: ProblemPanel | None
     settings: tuple[tuple[str, str], ...]
     impact: OfflineImpactView
     history: tuple[ActivityEntry, ...]
@@ -40,15 +40,15 @@ def resource_page(
     return ResourcePage(
         resource=resource,
         type=resource.type,
-        sign=("old", f"was {sign[1]}") if summary.is_stale and resource.state != "suspended" else sign,
-        explained=found,
-        settings=_settings(resource),
-        trouble=resource_panel(resource, found, log),
+        badge=("old", f"was {sign[1]}") if summary.is_stale and resource.state != "suspended" else sign,
+        explanation=found,
+        settings=_non_default_settings(resource),
+        problem_panel=resource_panel(resource, found, log),
         impact=impact,
         history=change_entries(summary.clock, changes),
     )
 
 
-def _settings(resource: ResourceView) -> tuple[tuple[str, str], ...]:
+def _non_default_settings(resource: ResourceView) -> tuple[tuple[str, str], ...]:
     shown = [(label(one.name), format_value(one.value) or "none") for one in resource.settings]
     return (*shown, *((label(name), "secret, is set") for name in resource.secrets))

@@ -19,10 +19,10 @@ from quorate.schema.properties import PropertyView
 
 TRUE_STRINGS: Final = frozenset(("yes", "true", "on", "1"))
 FALSE_STRINGS: Final = frozenset(("no", "false", "off", "0"))
-GENERAL: Final = "General"
-HEALTH: Final = "Health checks"
+GENERAL_SECTION: Final = "General"
+HEALTH_CHECK_SECTION: Final = "Health checks"
 _SECTIONS: Final = {
-    HEALTH: "health_check|.*alive_poll",
+    HEALTH_CHECK_SECTION: "health_check|.*alive_poll",
     "Restarts": "restart_|retry_|critical|embedded_",
     "Start and stop": "pending_|deadlock_|stop_|already_|separate_m|.*start(?!$)|.*_wait_|group_dep|.*stagger|drain_",
     "Placement": "preferred_|priority|.*affinity|spread_|separation_|reads_|sticky|demand|locked_|minimum_|capacity"
@@ -35,7 +35,7 @@ _SECTIONS: Final = {
     "Drills": "drill_",
     "History and logs": "history_|token_|log_",
 }
-"""The section headings, each with a pattern for the prefixes of its settings. The rest go under `GENERAL`."""
+"""The section headings, each with a pattern for the prefixes of its settings. The rest go under `GENERAL_SECTION`."""
 _LABELS: Final = {
     "add_evict_delay_s": "pause after an eviction",
     "anti_affinity_class_names": "runs apart from",
@@ -65,8 +65,8 @@ class SettingRow(LocalValue):
     value: str
     default: str
     """Empty if the setting has its default value."""
-    words: str
-    is_fixed: bool
+    description: str
+    is_read_only: bool
 
 
 class ValueChanges(LocalValue):
@@ -105,18 +105,18 @@ def format_value(value: PropertyValue, unit: str = "") -> str:
     return "" if value in (None, "", []) else value_text(value)
 
 
-def definition_of(kind: str, name: str) -> PropertyDefinition | None:
+def setting_definition(kind: str, name: str) -> PropertyDefinition | None:
     """Return the definition of a property that all objects of this kind have, or None if it is unknown."""
     return find_common_property(PROPERTY_SCHEMAS[kind].settable, name) if kind in PROPERTY_SCHEMAS else None
 
 
 def format_setting(kind: str, name: str, value: PropertyValue) -> str:
     """Format a setting's value as users type it, such as `1 h` or `never`."""
-    definition = definition_of(kind, name)
+    definition = setting_definition(kind, name)
     return format_value(value if definition is None else format_property_value(definition, value))
 
 
-def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
+def format_set_command(kind: str, name: str, texts: Mapping[str, str]) -> str:
     """Return the CLI command that sets these properties."""
     about = (name,) if name else ()
     pairs = [f"{key}={text}" for key, text in texts.items()] or ["NAME=VALUE"]
@@ -134,12 +134,12 @@ def label(name: str) -> str:
 
 def section_of(name: str) -> str:
     """Return the heading of a setting's section."""
-    return next((title for title, pattern in _SECTIONS.items() if re.match(pattern, name)), GENERAL)
+    return next((title for title, pattern in _SECTIONS.items() if re.match(pattern, name)), GENERAL_SECTION)
 
 
-def by_section(settings: Iterable[PropertyView]) -> list[PropertyView]:
+def sort_by_section(settings: Iterable[PropertyView]) -> list[PropertyView]:
     """Return the settings sorted by section."""
-    order = (GENERAL, *_SECTIONS)
+    order = (GENERAL_SECTION, *_SECTIONS)
     return sorted(settings, key=lambda one: order.index(section_of(one.name)))
 
 
@@ -154,7 +154,7 @@ def setting_row(kind: str, one: PropertyView) -> SettingRow:
 def setting_sections(kind: str, settings: Iterable[PropertyView]) -> dict[str, list[SettingRow]]:
     """Return the writable settings by section, those with non-default values first."""
     sections: dict[str, list[SettingRow]] = {"Changed from the default": []}
-    for one in by_section(one for one in settings if not one.read_only):
+    for one in sort_by_section(one for one in settings if not one.read_only):
         title = "Changed from the default" if one.source == "set" else section_of(one.name)
         sections.setdefault(title, []).append(setting_row(kind, one))
     return {title: rows for title, rows in sections.items() if rows}
